@@ -11,6 +11,7 @@ pub use crate::{
         healing::{Cure, EarlierOutages, LeftDown, RepairClaim, RepairKind},
         recurrence::Recurrence,
         report::{CheckDetails, OutagePart, Server, SharedCause},
+        risk::{RISKS_MAX, Risk, RiskId, RiskKind},
         service_status::ServiceStatus,
         shared_change::{EditId, Packages},
     },
@@ -43,6 +44,8 @@ pub enum NewProposal {
     Trial,
     /// With the number of the hold.
     HoldReview(u64),
+    Risks,
+    Week,
 }
 
 /// Further variants of [`PendingFact`].
@@ -133,8 +136,12 @@ pub fn released_part(input: &AnyInput) -> Cow<'_, Input> {
     })
 }
 
+pub use crate::agent::leader::letter::{Letter, weekly_letter};
 pub use crate::agent::leader::outages::internal::leading_incident;
 pub use crate::agent::protection::first_host::internal::{UNNOTED_KEY, key_remark};
+pub use crate::agent::risks::{
+    HostRisk, is_dismissed, known_risks, may_run_programs, report_risks,
+};
 pub use crate::agent::service_steps::internal::{is_free_to_act, may_heal, warn_of_crashes};
 pub use crate::agent::standing_approvals::{approvals_in_place_of_a_person, repair_claim};
 pub use crate::service::expectations::ContainerOrigin;

@@ -26,13 +26,15 @@ pub enum HostRequest {
     PreviewUndo(UndoRequest),
     /// Does that, if the preview still has the digest `change`.
     Undo { request: UndoRequest, change: String },
+    /// Looks for the risks of this host now.
+    Risks,
 }
 
 impl HostRequest {
     pub(crate) const fn patience(&self) -> Duration {
         match self {
             Self::OwnHolds | Self::UpdateTurn { .. } => ANSWER_WITHIN,
-            Self::PauseQuietly(_) | Self::PreviewUndo(_) => CAUSE_WITHIN,
+            Self::PauseQuietly(_) | Self::PreviewUndo(_) | Self::Risks => CAUSE_WITHIN,
             Self::Undo { .. } => UNDO_WITHIN,
             Self::Settle { timeout, .. } => timeout.saturating_add(CAUSE_WITHIN),
         }

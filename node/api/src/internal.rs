@@ -3,6 +3,7 @@
 //! Add variants only at the end, each with one struct of numbered fields.
 
 pub use crate::views::coverage::{CoverageRow, add_surveys};
+pub use crate::views::risks::{RiskRow, RisksView};
 pub use crate::views::standing_approvals::{ApprovalSubject, StandingApprovalRow};
 
 use crate::peer_messages::{PeerRequest, PeerResponse};

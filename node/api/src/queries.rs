@@ -118,7 +118,11 @@ pub fn answer(agent: &Agent, now: Now, counters: &BTreeMap<String, u64>, query: 
         Query::Jobs => views::jobs(agent, at),
         Query::Job { name } => views::job(agent, name, at)?,
         Query::AgentlessHosts => views::agentless_hosts(agent),
-        Query::Stats { by, days } => views::stats(agent, *by, at, *days),
+        Query::Stats { by, days } => {
+            let mut answer = views::stats(agent, *by, at, *days);
+            answer["letter"] = protocol::internal::weekly_letter(agent.context(), at).text.into();
+            answer
+        }
         Query::RaftMembers => views::members(agent),
         Query::Counters => {
             json(&views::CountersView { schema: SCHEMA, counters: counters.clone() })?

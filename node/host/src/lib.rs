@@ -48,6 +48,7 @@ pub mod internal {
             leftovers::move_aside,
             local_undo::{keep_versions_as, plan_local_undo, record_now},
             package_keeper::keep_packages,
+            risks::{RiskSearch, TestPolicy},
         },
         checks::{
             site::expect_sites_of,
@@ -63,6 +64,7 @@ pub mod internal {
             healing::{Running, has_served_since, reload_container, reload_unit},
             largest::memory_hog,
         },
+        survey::internal::{crontabs, is_own_job},
         system::internal::refresh_facts,
         system::{
             machine::Machine,
@@ -70,7 +72,7 @@ pub mod internal {
         },
     };
     pub use protocol_changes::internal::{
-        Coverage, LocalUndo, UndoItem, UndoPreview, UndoRequest, earlier,
+        Coverage, LocalUndo, Outlook, UndoItem, UndoPreview, UndoRequest, earlier,
     };
 }
 pub mod inventory;

@@ -13,7 +13,12 @@ use protocol::{
     types::{internal::since, numbered, time::Timestamp},
 };
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeSet, fs, path::Path, time::Duration};
+use std::{
+    collections::BTreeSet,
+    fs,
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 const CRONTABS: [&str; 4] =
     ["/etc/crontab", "/etc/cron.d/*", "/var/spool/cron/*", "/var/spool/cron/crontabs/*"];
@@ -38,6 +43,8 @@ numbered! {
         /// The latest events, newest first.
         6 => changes: Vec<crate::changes::TimelineEvent>, since since::RELEASES;
         7 => coverage: Vec<crate::internal::Coverage>, since since::WAYS_BACK;
+        /// Only for `discover`. A health report has them otherwise.
+        8 => risks: Vec<protocol::internal::Risk>, since since::RISKS;
     }
 }
 
@@ -74,7 +81,7 @@ impl Unwatched {
                 let file = plain.unwrap_or("FILE");
                 (
                     format!("{} in {file}", counted(*count, "job")),
-                    format!("hearten import cron {file}"),
+                    format!("hearten watch --cron {file}"),
                 )
             }
             Self::Port { port, program } => (
@@ -125,6 +132,7 @@ pub async fn take(facts: &Facts, checks: &[CheckSpec]) -> Result<Survey, String>
     Ok(Survey {
         changes: Vec::new(),
         coverage: Vec::new(),
+        risks: Vec::new(),
         unwatched,
         notes,
         processor: ticks.map(|(a, b)| percent(b.0.saturating_sub(a.0), b.1.saturating_sub(a.1))),
@@ -133,18 +141,53 @@ pub async fn take(facts: &Facts, checks: &[CheckSpec]) -> Result<Survey, String>
     })
 }
 
-fn cron_jobs() -> impl Iterator<Item = Unwatched> {
-    let files = CRONTABS.into_iter().flat_map(crate::inventory::paths).filter(|it| it.is_file());
-    files.filter_map(|file| {
+/// The files of this host with jobs that don't report, each with their number.
+fn unwatched_crontabs() -> impl Iterator<Item = (PathBuf, usize)> {
+    crontabs().filter_map(|file| {
         let count = own_jobs(&String::from_utf8_lossy(&fs::read(&file).ok()?));
-        (count > 0).then(|| Unwatched::CronJobs { file: file.display().to_string(), count })
+        (count > 0).then_some((file, count))
     })
 }
 
+/// Cron skips the copies that editors and packages leave in `cron.d`.
+pub(crate) fn crontabs() -> impl Iterator<Item = PathBuf> {
+    let is_copy = |path: &Path| {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        name.starts_with('.')
+            || name.ends_with('~')
+            || name.contains(".dpkg-")
+            || name.contains(".rpm")
+    };
+    CRONTABS
+        .into_iter()
+        .flat_map(crate::inventory::paths)
+        .filter(move |it| it.is_file() && !is_copy(it))
+}
+
+pub(crate) mod internal {
+    /// The crontabs of this host.
+    pub fn crontabs() -> Vec<std::path::PathBuf> {
+        super::crontabs().collect()
+    }
+
+    /// Whether this line of a crontab is a job of an admin that doesn't report yet.
+    pub fn is_own_job(line: &str) -> bool {
+        super::is_own_job(line)
+    }
+}
+
+fn cron_jobs() -> impl Iterator<Item = Unwatched> {
+    let all = unwatched_crontabs();
+    all.map(|(file, count)| Unwatched::CronJobs { file: file.display().to_string(), count })
+}
+
+pub(crate) fn is_own_job(line: &str) -> bool {
+    line.trim_start().starts_with(|c: char| c.is_ascii_digit() || "*@".contains(c))
+        && !NO_OWN_JOB.iter().any(|sign| line.contains(sign))
+}
+
 fn own_jobs(crontab: &str) -> usize {
-    let is_job = |line: &&str| line.starts_with(|c: char| c.is_ascii_digit() || "*@".contains(c));
-    let jobs = crontab.lines().map(str::trim_start).filter(is_job);
-    jobs.filter(|line| !NO_OWN_JOB.iter().any(|sign| line.contains(sign))).count()
+    crontab.lines().filter(|line| is_own_job(line)).count()
 }
 
 #[cfg(test)]
@@ -162,7 +205,7 @@ mod tests {
     fn odd_name_of_a_file_never_reaches_the_command() {
         let command =
             |file: &str| Unwatched::CronJobs { file: file.to_owned(), count: 1 }.describe().1;
-        assert_eq!(command("/etc/cron.d/shop"), "hearten import cron /etc/cron.d/shop");
-        assert_eq!(command("/etc/cron.d/a;reboot"), "hearten import cron FILE");
+        assert_eq!(command("/etc/cron.d/shop"), "hearten watch --cron /etc/cron.d/shop");
+        assert_eq!(command("/etc/cron.d/a;reboot"), "hearten watch --cron FILE");
     }
 }

@@ -3,11 +3,15 @@
 use crate::{
     cron_script::{
         has_marked_bytes, quoted, script_length, with_harmless_guards, with_marked_bytes,
+        without_discard,
     },
     files::File,
     output::{Import, Keys, NoteKind, Output, Place},
 };
-use std::{io, path::Path};
+use std::{collections::BTreeMap, io, path::Path};
+
+/// With a longer one, Debian's cron ignores the whole file.
+const COMMAND_BYTES_MAX: usize = 990;
 
 /// The facts that a crontab doesn't contain.
 #[derive(Debug, Clone)]
@@ -30,8 +34,31 @@ struct Job<'a> {
     rest: &'a str,
 }
 
+/// By their numbers.
+pub(crate) type NewLines = BTreeMap<usize, String>;
+
 pub fn cron(path: &Path, options: &CronOptions) -> io::Result<Import> {
-    let (file, mut out) = (File::read(path)?, Output::default());
+    translate(path, options, &|_| true).map(|(import, _)| import)
+}
+
+/// The name under which a line reports its job.
+pub(crate) fn job_name_in(line: &str) -> Option<&str> {
+    line.split_once(" job run ")
+        .filter(|(before, _)| before.contains("hearten"))
+        .map(|(_, rest)| first_word(rest).0)
+}
+
+/// Only for the jobs whose lines are wanted.
+pub(crate) fn translate(
+    path: &Path,
+    options: &CronOptions,
+    is_wanted: &dyn Fn(&str) -> bool,
+) -> io::Result<(Import, NewLines)> {
+    let (file, mut out, mut new_lines) = (File::read(path)?, Output::default(), NewLines::new());
+    for name in file.lines().filter(|(_, it)| !is_wanted(it)).filter_map(|(_, it)| job_name_in(it))
+    {
+        out.unique_name(name);
+    }
     let names_users =
         options.is_of_the_system || (options.user.is_none() && is_of_the_system(&file, options));
     let owner = options.user.clone().or_else(|| {
@@ -51,19 +78,23 @@ pub fn cron(path: &Path, options: &CronOptions) -> io::Result<Import> {
             Some((name, _)) => {
                 out.note(&at, NoteKind::Skipped, format!("{name} stays in the crontab"))
             }
+            None if !is_wanted(line) => {}
             None => {
                 out.import.found += 1;
                 let (owner, origin) = (owner.as_deref(), origin.as_str());
                 let job = Line { at: &at, options, owner, origin, names_users, shell, zone };
                 let exact = file.foreign_lines.get(&at.line).map(|bytes| with_marked_bytes(bytes));
                 match job.translate(exact.as_deref().unwrap_or(line), &mut out) {
-                    Ok(()) => out.import.translated += 1,
+                    Ok(new_line) => {
+                        out.import.translated += 1;
+                        new_lines.insert(at.line, new_line);
+                    }
                     Err((kind, why)) => out.note(&at, kind, why),
                 }
             }
         }
     }
-    Ok(out.finish())
+    Ok((out.finish(), new_lines))
 }
 
 /// The name that tells the jobs of this file from those of the other crontabs of its host. `/etc/crontab` needs nothing.
@@ -130,7 +161,8 @@ struct Line<'a> {
 }
 
 impl Line<'_> {
-    fn translate(&self, line: &str, out: &mut Output) -> Result<(), (NoteKind, String)> {
+    /// Returns the line that reports the job.
+    fn translate(&self, line: &str, out: &mut Output) -> Result<String, (NoteKind, String)> {
         let Job { schedule, rest } = job(line);
         let (column, command) = if self.names_users { first_word(rest) } else { ("", rest) };
         if command.is_empty() {
@@ -168,6 +200,10 @@ impl Line<'_> {
         }
         let wrapped =
             if wrapped_name.is_some() { command.to_owned() } else { self.wrap(&name, command) };
+        if wrapped.len() > COMMAND_BYTES_MAX {
+            let why = "its line would be too long for cron: move the command into a script";
+            return Err((NoteKind::Skipped, why.to_owned()));
+        }
         let new_line =
             [schedule.as_str(), column, &wrapped].into_iter().filter(|part| !part.is_empty());
         let new_line = format!("  {}", new_line.collect::<Vec<_>>().join(" "));
@@ -181,11 +217,12 @@ impl Line<'_> {
             let text = "it was read as a job of root: name the owner with --user, or add --system if the line names a user";
             out.note(self.at, NoteKind::Approximated, text);
         }
-        Ok(())
+        Ok(new_line.trim_start().to_owned())
     }
 
     fn wrap(&self, name: &str, command: &str) -> String {
         let (script, input) = command.split_at(script_length(command));
+        let (script, discard) = without_discard(script);
         let quoted = if self.shell.ends_with("csh") {
             quoted(script)
         } else {
@@ -202,7 +239,7 @@ impl Line<'_> {
         } else {
             wrapper
         };
-        format!("{wrapper} {shell} -c {quoted}{input}")
+        format!("{wrapper} {shell} -c {quoted}{discard}{input}")
     }
 }
 

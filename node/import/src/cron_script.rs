@@ -31,6 +31,15 @@ pub(crate) fn script_length(command: &str) -> usize {
     input.map_or(command.len(), |(at, _)| at)
 }
 
+/// Splits off an end that discards all output. Behind the wrapper, it does the same, and a failure has its error.
+pub(crate) fn without_discard(script: &str) -> (&str, &str) {
+    let ends = [" >/dev/null 2>&1", " > /dev/null 2>&1"];
+    let found = ends.iter().find_map(|end| Some((script.trim_end().strip_suffix(end)?, *end)));
+    let is_one_command =
+        |it: &str| !it.contains([';', '#', '|', '\\']) && !it.replace("&&", "").contains('&');
+    found.filter(|(rest, _)| is_one_command(rest)).unwrap_or((script, ""))
+}
+
 /// One word for a shell, in UTF-8.
 pub(crate) fn quoted(script: &str) -> String {
     let written = script.chars().map(|character| match marked_byte(character) {

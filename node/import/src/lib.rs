@@ -5,6 +5,7 @@
 
 mod cron;
 mod cron_script;
+mod crontab_edit;
 mod files;
 mod monit;
 mod nrpe;
@@ -16,3 +17,9 @@ pub use cron::{CronOptions, cron};
 pub use monit::monit;
 pub use nrpe::nrpe;
 pub use output::{Import, Note, NoteKind};
+
+/// Items for Hearten's own crates.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::crontab_edit::{CrontabEdit, unwatched_crontab, watched_crontab};
+}

@@ -13,8 +13,9 @@ const WORDS: [(&str, &str); 6] = [
     (r#""start it if it serves no one""#, r#""start it if it has crashed or is frozen""#),
 ];
 
-/// These had fewer steps.
-const RECIPES: [(&str, &str); 4] = [
+/// These had fewer steps, or warned in place of a risk.
+const RECIPES: [(&str, &str); 5] = [
+    ("certificate", include_str!("../format-8/certificate.toml")),
     ("containers", include_str!("../format-8/containers.toml")),
     ("memory", include_str!("../format-8/memory.toml")),
     ("sites", include_str!("../format-8/sites.toml")),

@@ -14,7 +14,7 @@ use super::{
 };
 use node_api::{
     Exit, Failure, Query, Request,
-    internal::CoverageRow,
+    internal::{CoverageRow, RiskRow, RisksView},
     views::{
         FullMeshView, MeshView, PeerRow, SCHEMA,
         discovery::{DiscoveryRow, SAMPLE_MAX, UnwatchedRow},
@@ -61,6 +61,8 @@ struct Surveys {
     unwatched: Vec<UnwatchedRow>,
     #[serde(default)]
     coverage: Vec<CoverageRow>,
+    #[serde(default)]
+    risks: Vec<RiskRow>,
 }
 
 pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Failure> {
@@ -93,7 +95,7 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
     let programs = recipes.iter().filter_map(Recipe::program).map(str::to_owned).collect();
     let (mut hosts, mut silent) = (Vec::new(), Vec::new());
     let found = while_waiting("the hosts", || session.ask(Request::Discover { programs }))?;
-    let Surveys { unwatched, coverage } = read(&found)?;
+    let Surveys { unwatched, coverage, risks } = read(&found)?;
     for DiscoveryRow { name, labels, report } in rows(&found)? {
         match report {
             Ok(report) => hosts.push(Host { name, labels, report }),
@@ -135,6 +137,7 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
         answer["outdated"] = serde_json::json!(renewal);
         answer["unwatched"] = serde_json::json!(unwatched);
         answer["coverage"] = serde_json::json!(coverage);
+        answer["risks"] = serde_json::json!(risks);
         let texts: Vec<&str> = plan.sources.iter().map(|source| source.text.as_str()).collect();
         format::show(change.shown, &answer, || texts.join("\n"))?;
     }
@@ -142,6 +145,7 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
         &(summary(&plan, hosts.len())
             + &about_unwatched(&unwatched)
             + &about_coverage(&coverage)
+            + &super::risks::text(&RisksView { risks, unchecked: Vec::new() })
             + &about_new_versions(&versions)
             + &about_old_recipes(&renewal)),
     );

@@ -1,14 +1,16 @@
 //! `hearten doctor`: runs all examinations, and prints their findings.
 
 use super::{
-    arguments::common::Shown,
+    arguments::{common::Shown, later::LaterDoctorOptions},
     format::{self, age, table},
+    risks,
     session::Session,
 };
 use crate::doctor::{addresses, bundle, files};
 use node_api::{
     Exit, Failure, Request,
     finding::{Area, Finding, Level, edit},
+    internal::RisksView,
     views::envelope::SCHEMA,
 };
 use node_disk::durable_file::{PRIVATE, write_durably};
@@ -19,9 +21,11 @@ use std::{collections::BTreeSet, path::Path};
 /// The width of the level and the area.
 const MARGIN: usize = 23;
 
-/// The exit code is 7 if there is a problem. Warnings don't change it.
+/// The exit code is 7 if there is a problem. Warnings and risks don't change it.
 pub(super) fn run(session: &Session, bundle: Option<&Path>, shown: Shown) -> Result<u8, Failure> {
-    if let Some(path) = bundle.filter(|path| path.symlink_metadata().is_ok()) {
+    if session.later.options::<LaterDoctorOptions>().before_reboot {
+        return risks::before_reboot(session, shown);
+    } else if let Some(path) = bundle.filter(|path| path.symlink_metadata().is_ok()) {
         let message = format!("{} exists: delete it, or name a new file", path.display());
         return Err(Failure::new(Exit::Conflict, message));
     }
@@ -30,8 +34,19 @@ pub(super) fn run(session: &Session, bundle: Option<&Path>, shown: Shown) -> Res
         findings.iter().filter(|one| one.level != Level::Ok).map(|one| one.area).collect();
     findings.retain(|one| one.level != Level::Ok || !troubled.contains(&one.area));
     findings.sort_by_key(|one| one.area);
-    let answer = json!({ "schema": SCHEMA, "findings": findings });
-    format::show(shown, &answer, || findings.iter().map(describe).collect::<String>())?;
+    let found = risks::of_mesh(session).unwrap_or_else(|why| RisksView {
+        risks: Vec::new(),
+        unchecked: vec![format!("the risks: {why}")],
+    });
+    let answer = json!({
+        "schema": SCHEMA,
+        "findings": findings,
+        "risks": found.risks,
+        "unchecked": found.unchecked,
+    });
+    format::show(shown, &answer, || {
+        findings.iter().map(describe).chain([risks::text(&found)]).collect::<String>()
+    })?;
     if let Some(path) = bundle {
         let (text, file) = (
             format!("{:#}\n", bundle::collect(session.data(), &findings, age::now())),

@@ -54,6 +54,11 @@ pub(super) fn run(session: &Session, options: IgnoreOptions) -> Result<(), Failu
                     || it.hosts.iter().any(|one| one.host == host.name))
         });
         known.extend(may_run_here.map(|it| it.name.as_str()).chain(checks));
+        // `hearten doctor` also shows a risk that is too young for a report.
+        let is_risk = name
+            .strip_prefix("risk-")
+            .is_some_and(|it| it.len() == 8 && u32::from_str_radix(it, 16).is_ok());
+        known.extend(is_risk.then_some(name.as_str()));
     }
     let meant = BTreeSet::from_iter(known.iter().copied().filter(|it| is_name_of(&name, it)));
     if meant.is_empty() {

@@ -35,7 +35,7 @@ pub(super) fn run(session: &Session, command: ImportCommand) -> Result<u8, Failu
     }
 }
 
-fn cron_options(
+pub(super) fn cron_options(
     session: &Session,
     host: Option<Name>,
     user: Option<String>,

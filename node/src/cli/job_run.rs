@@ -3,6 +3,7 @@
 
 mod child;
 mod output;
+mod own_log;
 
 use super::{format, session::Session};
 use node_api::{
@@ -18,7 +19,7 @@ pub(super) fn run(session: &Session, job: &str, command: &[OsString]) -> u8 {
     if let Some(error) = child::exec_if_child(command) {
         return child::not_started(command, &error).code;
     }
-    let data = session.data();
+    let (data, log) = (session.data(), own_log::OwnLog::of(command));
     let start = JobReport {
         job: job.to_owned(),
         signal: Signal::Start,
@@ -32,7 +33,9 @@ pub(super) fn run(session: &Session, job: &str, command: &[OsString]) -> u8 {
         (end, ended, has_waited, starting.join().unwrap_or_else(|panic| resume_unwind(panic)))
     });
     let signal = if end.code == 0 { Signal::Success } else { Signal::Fail(Some(end.code)) };
-    let report = JobReport { signal, output: end.output, ..start };
+    let logged =
+        log.filter(|_| end.code != 0 && end.output.is_empty()).and_then(|it| it.new_lines());
+    let report = JobReport { signal, output: logged.unwrap_or(end.output), ..start };
     let is_temporary = |failure: &Failure| failure.exit_code == Exit::Unavailable;
     let sent = match started {
         // The caller doesn't wait twice for the same outage.

@@ -25,6 +25,7 @@ pub(super) static PAGES: &[Page] = &pages![
     "guides/applications.md"
     "guides/compose.md"
     "guides/healing.md"
+    "guides/risks.md"
     "guides/changes.md"
     "guides/bad-changes.md"
     "guides/lockouts.md"

@@ -22,6 +22,7 @@ mod check_history;
 mod checks;
 mod connect;
 mod connection;
+mod crontabs;
 mod discover;
 mod doctor;
 mod documents;
@@ -68,6 +69,7 @@ mod reference;
 mod rehearsal;
 mod review;
 mod revisions;
+mod risks;
 mod rolling_run;
 mod rollout;
 mod runbooks;
@@ -99,7 +101,7 @@ use arguments::{
     AgentlessCommand, AlertCommand, CheckCommand, Cli, Command, DebugCommand, DocumentCommand,
     HostCommand, IncidentCommand, JobCommand, MaintenanceCommand, OperatorCommand, RunbookCommand,
     StreamCommand, TokenCommand,
-    later::{Later, LaterUpOptions},
+    later::{Later, LaterStatsOptions, LaterUpOptions},
     later_commands::{self, HoldCommand, LaterCommand},
 };
 use clap::FromArgMatches;
@@ -326,6 +328,11 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
                 operator_commands::close(session, id, reason, key)?;
             }
         },
+        Command::Stats { by, days, shown }
+            if session.later.options::<LaterStatsOptions>().letter =>
+        {
+            risks::letter(session, Query::Stats { by, days }, shown)?;
+        }
         Command::Stats { by, days, shown } => {
             session.list(
                 Query::Stats { by, days },

@@ -48,7 +48,7 @@ pub(super) fn run(data: &Path, options: &UndoOptions) -> Result<(), Failure> {
     Ok(())
 }
 
-fn confirm(question: &str) -> Result<(), Failure> {
+pub(super) fn confirm(question: &str) -> Result<(), Failure> {
     let answer = prompt::ask(&format!("{question} [y/N]"), false)?.to_lowercase();
     if ["y", "yes"].contains(&answer.as_str()) {
         Ok(())

@@ -16,6 +16,7 @@
 //! - `definition` compares two containers, and `containers` finds the files behind an `up`, and its way back.
 //!   `kept_images` saves the images for that from a prune, and `kept_packages` the packages from apt.
 //! - `shared` names a change for other hosts, and `comparison` finds the lines in which a healthy host differs.
+//! - `next_start` says whether a service that runs would start again.
 //! - `lockout` decides when a change of the network has cut the host off, and what goes back.
 
 #![doc(hidden)]
@@ -38,6 +39,7 @@ mod local_undo;
 pub mod lockout;
 pub mod log_lines;
 mod naming;
+mod next_start;
 mod offer;
 mod owners;
 mod password_parts;
@@ -74,6 +76,7 @@ pub mod internal {
         kept_images::{Image, ImageHost, KeptImages},
         kept_packages::{KeptPackage, PackageDisk},
         local_undo::{LocalUndo, NoWayBack, Record, UndoItem, UndoPreview, UndoRequest},
+        next_start::{Lack, NextStart, Outlook, OwnTest, StartHost, TestRun},
         owners::{RECURSION_TAKES, is_of_same_file, is_recursive},
         passwords::{Given, places_of_parts},
         plan::{Obstacle, Operation, Plan, Planner},

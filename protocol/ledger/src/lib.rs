@@ -30,6 +30,7 @@ pub mod agentless_hosts;
 mod alert_hosts;
 pub mod alert_silences;
 pub mod alerts;
+mod announcements;
 pub mod apply;
 mod blast_radius;
 pub mod budgets;

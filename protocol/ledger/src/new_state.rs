@@ -30,6 +30,9 @@ numbered! {
         10 => approval_uses: BTreeMap<PeerId, Vec<crate::standing_approvals::Use>>, since since::HEALING;
         /// The repairs that have helped, by their series and host.
         11 => recurrences: BTreeMap<(Name, PeerId), Recurrence>, since since::HEALING;
+        12 => said_risks: crate::announcements::SaidRisks, since since::RISKS;
+        /// When the week of the next letter began.
+        13 => week_began_at: Option<Timestamp>, since since::RISKS;
     }
 }
 

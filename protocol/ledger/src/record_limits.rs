@@ -250,7 +250,9 @@ pub fn may_forward_any(from: PeerId, entry: &AnyEntry) -> Result<(), Refusal> {
     }
     let checked = match &entry.record {
         Envelope::New(NewRecord::StartedLocally(start)) => check_local_start(start),
-        Envelope::New(NewRecord::PackagesHeld(_) | NewRecord::UpdateProgressed(_)) => {
+        Envelope::New(
+            NewRecord::PackagesHeld(_) | NewRecord::UpdateProgressed(_) | NewRecord::Announced(_),
+        ) => {
             return refused("only the leader decides");
         }
         Envelope::Released(record) => check_limits(record),

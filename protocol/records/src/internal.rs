@@ -13,6 +13,7 @@ use protocol_types::{
     internal::{
         envelope::Envelope,
         numbered::{Numbered, is_default},
+        risk::RiskId,
         shared_change::{EditId, Packages},
         since,
     },
@@ -44,6 +45,18 @@ numbered! {
     }
 }
 
+numbered! {
+    /// What people were told without an incident, so that the next leader doesn't repeat it.
+    pub struct Announcement {
+        /// Each with whether it was near.
+        1 => said: Vec<(PeerId, RiskId, bool)>, since since::RISKS;
+        /// If one of these returns, it is news again.
+        2 => gone: Vec<(PeerId, RiskId)>, since since::RISKS;
+        /// The week of the next letter begins now.
+        3 => begins_week: bool, since since::RISKS;
+    }
+}
+
 impl RecordFields {
     /// Adds the fields that this format has. Without any, the record keeps its released bytes.
     pub fn add_to(self, record: Record, format: Format) -> AnyRecord {
@@ -63,6 +76,7 @@ pub enum NewRecord {
     StartedLocally(Box<LocalStart>),
     PackagesHeld(Box<BadPackages>),
     UpdateProgressed(Box<UpdateProgress>),
+    Announced(Box<Announcement>),
 }
 
 pub type AnyRecord = Envelope<Record, NewRecord>;
@@ -100,7 +114,8 @@ impl AnyEntry {
             Envelope::New(
                 NewRecord::StartedLocally(_)
                 | NewRecord::PackagesHeld(_)
-                | NewRecord::UpdateProgressed(_),
+                | NewRecord::UpdateProgressed(_)
+                | NewRecord::Announced(_),
             ) => None,
         }
     }
@@ -116,9 +131,11 @@ impl AnyEntry {
             Envelope::Released(record) => record.author(),
             Envelope::New(NewRecord::Extended(record, _)) => record.author(),
             Envelope::New(NewRecord::StartedLocally(_)) => Author::Peer(self.by),
-            Envelope::New(NewRecord::PackagesHeld(_) | NewRecord::UpdateProgressed(_)) => {
-                Author::Leader
-            }
+            Envelope::New(
+                NewRecord::PackagesHeld(_)
+                | NewRecord::UpdateProgressed(_)
+                | NewRecord::Announced(_),
+            ) => Author::Leader,
         }
     }
 
@@ -134,6 +151,7 @@ impl AnyEntry {
             Envelope::New(NewRecord::StartedLocally(start)) => start.since(),
             Envelope::New(NewRecord::PackagesHeld(_)) => since::SHARED_CHANGES,
             Envelope::New(NewRecord::UpdateProgressed(_)) => since::LASTING_GUARDS,
+            Envelope::New(NewRecord::Announced(_)) => since::RISKS,
         };
         if format < first.max(since::ENVELOPES) {
             let why = format!("the mesh still uses format {format}: upgrade all hosts first");

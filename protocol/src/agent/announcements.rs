@@ -115,6 +115,7 @@ impl Agent {
         };
         let mut details = self.checks.report_details();
         details.is_quiet = self.context.pauses.is_quiet;
+        details.risks.clone_from(&self.context.risks);
         self.context.view.keep(report.clone().into(), details.clone());
         out.push(Output::Publish(self.context.for_sending(report, details)));
     }

@@ -63,6 +63,8 @@ pub struct AgentContext {
     pub(crate) newest_revision: u64,
     pub(crate) alarms: BTreeMap<Alarm, String>,
     pub(crate) pauses: crate::agent::local_pause::state::LocalPauses,
+    /// Those of this host. `None` until it has looked.
+    pub(crate) risks: Option<Vec<crate::internal::Risk>>,
     pub(crate) self_health: SelfHealth,
     pub(crate) watched: WatchedPeers,
     pub(crate) paths: crate::agent::paths::own::OwnPaths,

@@ -38,6 +38,7 @@ mod notes;
 #[doc(hidden)]
 pub mod protection;
 mod restart_rules;
+pub(crate) mod risks;
 mod service_rules;
 pub(crate) mod service_steps;
 pub(crate) mod standing_approvals;
@@ -169,6 +170,7 @@ impl Agent {
             finishing: BTreeSet::new(),
             newest_revision: 0,
             alarms: BTreeMap::new(),
+            risks: None,
             pauses: local_pause::state::LocalPauses::default(),
         };
         let mut agent = Self {

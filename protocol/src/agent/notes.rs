@@ -28,6 +28,7 @@ pub(super) struct Notes {
 struct Note {
     content: Content,
     notifier: Name,
+    severity: Severity,
     sending: Sending,
 }
 
@@ -62,6 +63,22 @@ impl Notes {
         key: &str,
         content: &Content,
     ) {
+        self.add_with((notifiers, Severity::Warning), context, now, key, content);
+    }
+
+    /// Whether a notifier has not answered the note about this problem yet.
+    pub(super) fn is_unsent(&self, problem: &str) -> bool {
+        self.unsent.values().any(|it| it.content.problem == problem)
+    }
+
+    pub(super) fn add_with(
+        &mut self,
+        (notifiers, severity): (BTreeSet<Name>, Severity),
+        context: &AgentContext,
+        now: Now,
+        key: &str,
+        content: &Content,
+    ) {
         self.recent.retain(|_, at| now.mono < *at + SAME_NOTE_AFTER);
         if self.recent.contains_key(key) {
             return;
@@ -75,24 +92,29 @@ impl Notes {
             let sending = Sending { due_at: at, ..Sending::default() };
             self.unsent.insert(
                 number,
-                Note { content: Content { number, ..content.clone() }, notifier, sending },
+                Note {
+                    content: Content { number, ..content.clone() },
+                    notifier,
+                    severity,
+                    sending,
+                },
             );
         }
     }
 
     pub(super) fn send(&mut self, context: &AgentContext, now: Now, out: &mut Vec<Output>) {
-        self.unsent.retain(|_, Note { content, notifier, sending }| {
+        self.unsent.retain(|_, Note { content, notifier, severity, sending }| {
             let known = context.ledger.documents().notifier_spec(notifier);
             let Some(notifier) = known.filter(|_| sending.result.is_none()) else { return false };
             let at = context.clock.now(now);
             if sending.again_at > now.mono
-                || notifier.policy.quiet_until(Severity::Warning, at).is_some()
+                || notifier.policy.quiet_until(*severity, at).is_some()
                 || context.objection_to(&notifier.name).is_some()
             {
                 return true;
             }
             if let Some(message) =
-                context.message_of_severity(notifier, content.clone(), Severity::Warning, at)
+                context.message_of_severity(notifier, content.clone(), *severity, at)
             {
                 sending.begin(now);
                 out.push(Output::Notify { notifier: Box::new(notifier.notifier.clone()), message });

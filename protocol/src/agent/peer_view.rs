@@ -138,6 +138,11 @@ impl View {
         self.peers.get(&peer).is_some_and(|seen| seen.details.is_quiet)
     }
 
+    /// `None` unless the host has looked for risks.
+    pub(super) fn risks(&self, peer: PeerId) -> Option<&[crate::internal::Risk]> {
+        self.peers.get(&peer)?.details.risks.as_deref()
+    }
+
     pub fn set_liveness(&mut self, peer: PeerId, alive: bool, at: Timestamp) {
         let seen = self.peers.entry(peer).or_default();
         if seen.alive != Some(alive) {

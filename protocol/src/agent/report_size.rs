@@ -55,7 +55,9 @@ impl AgentContext {
             sent.map_or(0, |check| codec::encode(&check).len() * 4 / 3)
         };
         let added: usize = details.checks.keys().map(bytes_of_details).sum();
-        if codec::encode(&report).len() + added <= BYTES_MAX {
+        let of_risks = details.risks.as_ref().map_or(0, |it| codec::encode(it).len() * 4 / 3);
+        let bytes_max = BYTES_MAX.saturating_sub(of_risks);
+        if codec::encode(&report).len() + added <= bytes_max {
             return report;
         }
         let mut checks: Vec<(Name, CheckState)> =
@@ -69,7 +71,7 @@ impl AgentContext {
                 (Verdict::Pass, false) => 3,
             }
         });
-        let mut room = BYTES_MAX.saturating_sub(codec::encode(&report).len() + SPARE_BYTES);
+        let mut room = bytes_max.saturating_sub(codec::encode(&report).len() + SPARE_BYTES);
         let mut take = |bytes: usize| room.checked_sub(bytes).map(|left| room = left).is_some();
         let (mut summaries, all) = (Vec::new(), checks.len());
         for (name, mut state) in checks {

@@ -92,6 +92,7 @@ mod protection;
 mod recovery;
 mod repair_credit;
 mod replacements;
+mod risks;
 mod rollback;
 mod rollouts;
 mod server_checks;

@@ -12,6 +12,7 @@
 //! - `search` says where to look for the cause, and whose restart could help.
 //! - `repair` says which repair fits a cause, and `undo` whether an undo has helped.
 //! - `healing` says whether a restart needs no question. `progress` and `hanging_requests` find the signs of work.
+//! - `risks` finds the faults that a boot, a date or a full disk will show.
 //! - `past` remembers how earlier outages have ended.
 //! - `watch` has the entry, `Watch::handle(now, input)`.
 
@@ -33,6 +34,7 @@ mod removal;
 mod repair;
 mod requests;
 mod results;
+mod risks;
 mod rules;
 mod sample;
 mod search;
@@ -57,6 +59,12 @@ pub mod internal {
         removal::{Files, Removal, RemovalLook},
         repair::{Evidence, fit_repair, fit_restart},
         results::Times,
+        risks::{
+            Ripening,
+            boot::{BootGap, MountLook, Starter},
+            certificates::{Certificate, Expiry},
+            growth::{Growth, Measure, Resource},
+        },
         rules::{clients::Client, site::NextVisit, timers::Timer},
         sample::{
             Cause, CheckKind, CheckResult, Clients, Complaint, DownBackend, Input, Loads,

@@ -1,6 +1,6 @@
 //! Says which services have a way back.
 
-use super::discovery::UnwatchedRow;
+use super::{discovery::UnwatchedRow, risks::RiskRow};
 use node_host::survey::Survey;
 use protocol::types::id::Name;
 use serde::{Deserialize, Serialize};
@@ -37,6 +37,10 @@ pub fn add_surveys(answer: &mut Value, surveys: &[(Name, Survey)]) {
     let all = || surveys.iter().map(|(host, survey)| (host.as_str(), survey));
     let unwatched = all().flat_map(|(host, survey)| UnwatchedRow::all(host, survey));
     let coverage = all().flat_map(|(host, survey)| CoverageRow::all(host, survey));
+    let risks = all().flat_map(|(host, survey)| {
+        survey.risks.iter().take(protocol::internal::RISKS_MAX).map(move |it| RiskRow::of(host, it))
+    });
+    answer["risks"] = json!(Vec::from_iter(risks));
     answer["unwatched"] = json!(Vec::from_iter(unwatched));
     answer["coverage"] = json!(Vec::from_iter(coverage));
 }

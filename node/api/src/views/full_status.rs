@@ -5,6 +5,7 @@ use super::{
     discovery::UnwatchedRow,
     holds::HoldRow,
     old_recipes,
+    risks::RiskRow,
     secrets::MissingSecret,
     service_warnings::{HELD_STARTS, holds_starts},
     services::ServiceRow,
@@ -87,6 +88,10 @@ pub struct FullStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(skip)]
     standing_approvals: Vec<StandingApprovalRow>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(skip)]
+    #[doc(hidden)]
+    pub risks: Vec<RiskRow>,
     /// The services and sites, those with problems first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     services: Vec<ServiceRow>,
@@ -135,6 +140,7 @@ impl FullStatus {
             key_remark: protocol::internal::key_remark(agent.context()),
             holds: HoldRow::all(agent.ledger().package_holds(at)),
             standing_approvals: StandingApprovalRow::all(agent, at),
+            risks: RiskRow::all(agent),
             services: ServiceRow::all(agent),
         }
     }
@@ -194,6 +200,14 @@ impl FullStatus {
             }))
             .chain(self.single_points.iter().chain(&self.key_remark).cloned())
             .chain(self.holds_starts.then(|| HELD_STARTS.to_owned()))
+            .chain(self.risks.split_first().map(|(first, rest)| {
+                let rest = if rest.is_empty() {
+                    String::new()
+                } else {
+                    format!(", and {} more", rest.len())
+                };
+                format!("risk: {}{rest}; see `hearten doctor`", first.headline())
+            }))
             .chain(paused)
             .chain(self.holds.iter().take(SERVICES_NAMED_MAX).map(HoldRow::sentence))
             .chain(counts)

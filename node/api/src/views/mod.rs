@@ -31,6 +31,7 @@ pub mod past;
 mod peer;
 #[doc(hidden)]
 pub mod protection;
+pub(crate) mod risks;
 pub mod runbooks;
 pub mod secrets;
 mod service_warnings;

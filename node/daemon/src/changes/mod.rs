@@ -5,6 +5,7 @@
 //! - `backends` asks the servers on other hosts for their changes.
 //! - `healthy_peer` compares a service that has never worked here with one that works elsewhere.
 //! - `evidence` masks the passwords of services in evidence.
+//! - `risks` reports the faults that do no harm yet.
 //! - `undo` carries out `hearten repair undo`, and `local_undo` does so for `hearten undo`. Both use `restoration`.
 
 pub(crate) mod backends;
@@ -15,15 +16,17 @@ pub(crate) mod healthy_peer;
 mod host_names;
 pub(crate) mod local_undo;
 mod restoration;
+pub(crate) mod risks;
 pub(crate) mod state;
 pub(crate) mod undo;
 
 use crate::context::Daemon;
+use protocol::types::internal::since;
 use std::{sync::Arc, time::Duration};
 
 const SCAN_EVERY: Duration = Duration::from_secs(20);
 
-/// Records the changes on this host, keeps the images and packages for an undo, and warns of edits that a service couldn't load.
+/// Records the changes on this host, keeps the images and packages for an undo, and looks for risks.
 pub(crate) async fn keep_recording(daemon: Arc<Daemon>) {
     let recording = async {
         loop {
@@ -33,9 +36,15 @@ pub(crate) async fn keep_recording(daemon: Arc<Daemon>) {
             }
         }
     };
+    let risks = risks::keep_looking(&daemon);
     let images = node_host::internal::keep_earlier_images(&daemon.host.facts);
     let packages = node_host::internal::keep_packages(&daemon.host.changes);
-    let all = futures::future::join3(Box::pin(recording), Box::pin(images), Box::pin(packages));
+    let all = futures::future::join4(
+        Box::pin(recording),
+        Box::pin(risks),
+        Box::pin(images),
+        Box::pin(packages),
+    );
     daemon.shutdown.stop.run_until_cancelled(all).await;
 }
 
@@ -48,7 +57,8 @@ async fn scan(daemon: &Daemon) -> Result<(), String> {
         tracing::debug!(ticks, "looked for changes");
     }
     let now = daemon.now();
-    if daemon.agent().may_test_edits(now) {
+    let has_risks = daemon.agent().ledger().format() >= since::RISKS;
+    if !has_risks && daemon.agent().may_test_edits(now) {
         for warning in changes.invalid_edits(facts).await? {
             let (text, now) = (crate::outgoing::redacted(daemon, &warning), daemon.now());
             daemon.agent().warn_of_invalid_edit(now, &text);

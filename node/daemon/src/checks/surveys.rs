@@ -46,7 +46,11 @@ pub(crate) async fn own(daemon: &Daemon, request: &SurveyRequest) -> Result<Surv
     for gap in coverage.iter_mut().flat_map(|it| &mut it.gaps) {
         *gap = crate::outgoing::redacted(daemon, gap).into();
     }
-    let survey = Survey { changes, coverage, ..survey::take(facts, &checks).await? };
+    let risks = match request.is_for_discovery {
+        true => Box::pin(crate::changes::risks::for_survey(daemon)).await,
+        false => Vec::new(),
+    };
+    let survey = Survey { changes, coverage, risks, ..survey::take(facts, &checks).await? };
     Ok(survey.limited_to(daemon.agent().ledger().format()))
 }
 

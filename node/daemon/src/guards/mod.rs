@@ -31,6 +31,7 @@ pub(crate) async fn answer(
         HostRequest::Undo { request, change } => {
             json(&Box::pin(local_undo::run(daemon, request, &change)).await?)
         }
+        HostRequest::Risks => json(&Box::pin(crate::changes::risks::view(daemon)).await?),
         HostRequest::Settle { lasts, timeout, except } => {
             let settled = settling::wait(daemon, (lasts, timeout), except).await;
             json(&Box::pin(settling::explained(daemon, settled)).await)

@@ -224,6 +224,7 @@ pub(crate) async fn assemble(
                 .with_services(&changes),
             mesh_secrets,
             changes,
+            risks: Default::default(),
             spare_supervisor: Arc::default(),
             turn_to_act: tokio::sync::RwLock::default(),
             journal: Arc::new(Mutex::new(journal)),

@@ -238,7 +238,7 @@ pub(super) fn public_names() -> BTreeSet<String> {
 }
 
 /// The primary group comes first.
-fn groups_of(uid: u32) -> Vec<u32> {
+pub(super) fn groups_of(uid: u32) -> Vec<u32> {
     let Some(user) = entries("passwd").into_iter().find(|fields| fields[2].parse() == Ok(uid))
     else {
         return vec![NOBODY];

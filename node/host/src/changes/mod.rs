@@ -19,6 +19,7 @@
 //!   `replacement` swaps a container, and `package_keeper` keeps the `package_files` for dpkg.
 //! - `updates` asks apt and dnf what they would install, and keeps held versions from unattended-upgrades.
 //!   `loaded_code` says whether the services run the new versions.
+//! - `risks` looks for the faults that only a restart, a reboot or time will show.
 //! - `access` keeps other users from directing any of this.
 //! - `folder` does the same for a program without a service manager, in the demo.
 
@@ -63,6 +64,7 @@ pub(crate) mod reload;
 mod renames;
 mod replacement;
 mod restore;
+pub(crate) mod risks;
 mod roots;
 mod scan;
 mod service_files;
@@ -563,7 +565,7 @@ impl Changes {
         Ok(done)
     }
 
-    /// Tests the edits that running services have not loaded yet, each once. Returns a warning for each bad one.
+    /// For a mesh that can't report risks yet. Tests each edit that is not loaded once, and returns a warning for each bad one.
     pub async fn invalid_edits(&self, facts: &Facts) -> Result<Vec<String>, String> {
         let (pending, mut warnings) = (self.recorder.lock().await.pending.clone(), Vec::new());
         for (name, (at, subject)) in

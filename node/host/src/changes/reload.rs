@@ -7,7 +7,7 @@ use crate::{
     managers::{
         program_service::ProgramService,
         programs,
-        systemd::{JobKind, UnitState},
+        systemd::{JobKind, UnitState, unit::UnitCommand},
     },
     process::{self, CommandResult, RunOptions},
     services::{UnitService, uptime},
@@ -43,7 +43,7 @@ async fn run(words: Vec<String>, within: Duration) -> CommandResult {
 }
 
 /// The test that the unit itself runs, or else its own start with the option for a test. Both read the right files.
-fn test_command(state: &UnitState, variables: &[String]) -> Option<Vec<String>> {
+pub(super) fn test_command(state: &UnitState, variables: &[String]) -> Option<Vec<String>> {
     let start = state.exec_start.first()?;
     let name = start.program.rsplit('/').next()?;
     if name == "apachectl" && !start.words.iter().any(|word| word == "-f") {
@@ -52,14 +52,19 @@ fn test_command(state: &UnitState, variables: &[String]) -> Option<Vec<String>> 
     let option = TESTS.iter().find(|(known, _)| *known == name)?.1.to_owned();
     let mut others = state.exec_start_pre.iter().chain(&state.exec_reload);
     let own = others.find(|it| it.program == start.program && it.words.contains(&option));
+    // The option comes first, so that no other one takes it for its value.
+    let first = [start.program.clone()].into_iter().chain(own.is_none().then_some(option));
+    Some(first.chain(arguments_of(own.unwrap_or(start), variables)?).collect())
+}
+
+/// With the values of their variables.
+pub(super) fn arguments_of(command: &UnitCommand, variables: &[String]) -> Option<Vec<String>> {
     let value = |key: &str| {
         let mut all = variables.iter().rev();
         all.find_map(|it| it.strip_prefix(key)?.strip_prefix('=')).unwrap_or_default()
     };
-    // The option comes first, so that no other one takes it for its value.
-    let mut words =
-        Vec::from_iter([start.program.clone()].into_iter().chain(own.is_none().then_some(option)));
-    for word in own.unwrap_or(start).words.iter().skip(1) {
+    let mut words = Vec::new();
+    for word in command.words.iter().skip(1) {
         match word.strip_prefix('$') {
             Some(key) if key.starts_with('{') => {
                 words.push(value(key[1..].strip_suffix('}')?).to_owned())
@@ -77,7 +82,7 @@ pub(crate) fn has_test(state: &UnitState) -> bool {
 }
 
 /// The variables that its next start would get. `None` if a user could choose them. This call blocks.
-fn variables_of(state: &UnitState) -> Option<Vec<String>> {
+pub(super) fn variables_of(state: &UnitState) -> Option<Vec<String>> {
     let mut all = state.environment.clone();
     for path in state.environment_files().map(Path::new).filter(|path| path.exists()) {
         let text = std::fs::read_to_string(Writer::is_trusted(path).then_some(path)?).ok()?;

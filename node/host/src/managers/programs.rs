@@ -203,6 +203,18 @@ impl Search {
 }
 
 impl Manager {
+    /// The user who has to save the list of this manager, so that it starts the program after a boot.
+    pub(crate) async fn user_to_save(&self, program: &Program) -> std::io::Result<Option<String>> {
+        let Client::Pm2(socket) = &self.client else { return Ok(None) };
+        let is_saved = pm2::is_saved(&self.owner, socket, program).await?;
+        Ok((!is_saved).then(|| processes::user_name(self.owner.uid)))
+    }
+
+    /// A user's systemd is started by lingering.
+    pub(crate) const fn is_started_by_hand(&self) -> bool {
+        self.unit.is_none() && !matches!(self.client, Client::User(_))
+    }
+
     /// A user has chosen the name, and it becomes an item.
     pub(super) fn name_of(&self, program: &Program) -> String {
         let plain =

@@ -172,6 +172,7 @@ const PUSHOVER: Api = Api {
                 Urgency::Critical => 1,
                 Urgency::Warning => 0,
                 Urgency::Info | Urgency::None => -1,
+                Urgency::Lowest => -2,
             },
         });
         if let Some(link) = it.link {
@@ -197,6 +198,7 @@ const GOTIFY: Api = Api {
             Urgency::Critical => 8,
             Urgency::Warning => 5,
             Urgency::Info | Urgency::None => 3,
+            Urgency::Lowest => 1,
         };
         json!({ "title": it.title, "message": it.text, "priority": priority, "extras": extras })
     },

@@ -9,6 +9,8 @@ pub(super) enum Urgency {
     Info,
     /// No one has to act, as at the end of an incident.
     None,
+    /// A risk that is not near, or the weekly letter.
+    Lowest,
 }
 
 impl Urgency {
@@ -16,7 +18,9 @@ impl Urgency {
         let is = |severity: Severity| {
             message.facts.get("severity").is_some_and(|word| word == severity.as_str())
         };
-        if !message.news.is_call() {
+        if message.incident.0 == 0 && is(Severity::Info) {
+            Self::Lowest
+        } else if !message.news.is_call() {
             Self::None
         } else if is(Severity::Warning) {
             Self::Warning
@@ -28,7 +32,7 @@ impl Urgency {
     }
 
     pub(super) const fn is_silent(self) -> bool {
-        matches!(self, Self::Info | Self::None)
+        matches!(self, Self::Info | Self::None | Self::Lowest)
     }
 
     /// A notifier with another priority than the default has chosen it for all problems.
@@ -36,6 +40,7 @@ impl Urgency {
         match (self, priority) {
             (Self::None, _) | (Self::Warning, 4) => 3,
             (Self::Info, 4) => 2,
+            (Self::Lowest, _) => 1,
             _ => priority,
         }
     }

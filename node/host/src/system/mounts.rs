@@ -116,6 +116,16 @@ pub(crate) fn mount_points(
     Ok(points)
 }
 
+/// The mount points below which a program may read its settings, parents first.
+pub(crate) fn points_with_files(proc: &Path) -> io::Result<Vec<PathBuf>> {
+    let has_files = |it: &Mount| {
+        let is_foreign = NOT_OWN.iter().any(|folder| it.point.starts_with(folder));
+        (!is_foreign && !NO_STORAGE.contains(&it.kind.as_str())) || it.point == Path::new("/run")
+    };
+    let all = table(proc)?.into_iter().filter(has_files).map(|it| it.point);
+    Ok(Vec::from_iter(std::collections::BTreeSet::from_iter(all)))
+}
+
 /// Writes control characters, and bytes that are no text, as the kernel does. The name of an item can't have them.
 fn escaped(path: &Path) -> String {
     let octal = |bytes: &[u8]| String::from_iter(bytes.iter().map(|byte| format!("\\{byte:03o}")));
@@ -267,7 +277,7 @@ fn table_at(process: &Path) -> io::Result<Vec<Mount>> {
 }
 
 /// Decodes octal escapes: the kernel writes a space as `\040`.
-pub(super) fn unescaped(mut field: &[u8]) -> PathBuf {
+pub(crate) fn unescaped(mut field: &[u8]) -> PathBuf {
     let mut bytes = Vec::new();
     while let Some((first, rest)) = field.split_first() {
         let digits = rest.get(..3).filter(|_| *first == b'\\');

@@ -90,6 +90,20 @@ pub(crate) struct LaterInviteOptions {
     pub(crate) phone: bool,
 }
 
+#[derive(Debug, Clone, Default, Args)]
+pub(crate) struct LaterDoctorOptions {
+    /// Only ask whether the services of this host would come back after a reboot. If not, exit with 7.
+    #[arg(long, conflicts_with = "bundle")]
+    pub(crate) before_reboot: bool,
+}
+
+#[derive(Debug, Clone, Default, Args)]
+pub(crate) struct LaterStatsOptions {
+    /// Print the weekly letter, for the last seven days.
+    #[arg(long, conflicts_with_all = ["by", "days"])]
+    pub(crate) letter: bool,
+}
+
 /// Chooses several hosts.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct ManyHosts {

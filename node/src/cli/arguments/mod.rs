@@ -118,7 +118,8 @@ pub enum Command {
     /// Show the state of the mesh and its hosts.
     #[command(args = later::declared::<later::LaterStatusOptions>())]
     Status(StatusOptions),
-    /// Find problems with ports, clocks, disks, permissions, versions, certificates and notifiers.
+    /// Find problems with ports, clocks, disks, permissions, versions, certificates and notifiers, and list the risks.
+    #[command(args = later::declared::<later::LaterDoctorOptions>())]
     Doctor {
         /// Also write diagnostics without secrets to this file, or to hearten-doctor.json.
         #[arg(long, value_name = "FILE", num_args = 0..=1, default_missing_value = "hearten-doctor.json")]
@@ -188,6 +189,7 @@ pub enum Command {
         command: IncidentCommand,
     },
     /// Show how often repairs ran, how often they helped, and how long they took.
+    #[command(args = later::declared::<later::LaterStatsOptions>())]
     Stats {
         /// runbook, step, check, plugin, host, zone, label, day, or problem for recurring problems.
         #[arg(long, default_value = "runbook", value_parser = node_api::views::grouping)]

@@ -1,6 +1,7 @@
 mod containers;
 mod coverage;
 mod local_undo;
+mod next_start;
 mod other_hosts;
 mod owners;
 mod passwords;

@@ -71,6 +71,8 @@ table! {
     budget_lifetime: Value::Duration { min: Duration::from_secs(10), max: DAY }, default = "15m";
     /// Recipes only start what has crashed, and only restart what is frozen. They ask before any other repair.
     ask_before_healing -> bool: Value::Boolean, since = 9, default = "false";
+    /// Sends no weekly letter.
+    no_letter -> bool: Value::Boolean, since = 9, default = "false";
     /// Ignores the labels that hosts report about themselves. Only those in `[[host]]` documents count.
     signed_labels: Value::Boolean, default = "false";
     /// The address of the web interface, or a list of up to eight. Notifications link to the first one that is up.

@@ -144,6 +144,7 @@ impl Ledger {
             NewRecord::UpdateProgressed(it) => {
                 package_holds::rules::record_progress(self, context, it)
             }
+            NewRecord::Announced(it) => crate::announcements::record(self, context, it),
         }
     }
 

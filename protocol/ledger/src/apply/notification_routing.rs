@@ -149,7 +149,7 @@ pub(crate) fn call_again(
 impl DocumentStore {
     /// The notifiers for a problem for which no runbook names one: all routes, or all notifiers if
     /// there are no routes.
-    fn for_all_problems(&self) -> Vec<&Name> {
+    pub(crate) fn for_all_problems(&self) -> Vec<&Name> {
         let is_route = |notifier: &&Notifier| !notifier.is_a_way();
         let routes: Vec<&Name> =
             self.notifiers().filter(is_route).map(|route| &route.name).collect();

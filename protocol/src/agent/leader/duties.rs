@@ -89,6 +89,8 @@ impl Agent {
             out,
         );
         self.follow_updates(now, out);
+        self.announce_risks(now, out);
+        self.send_letter(now, out);
         self.report_slow_fencing(now);
         self.leader.step_incidents(&self.context, now, out);
         notifications::call_again(&mut self.leader.proposals, &self.context, now, out);

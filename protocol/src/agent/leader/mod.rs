@@ -23,6 +23,7 @@ mod hold_timeouts;
 mod incident_steps;
 mod job_deadlines;
 mod ladders;
+pub(crate) mod letter;
 mod lost_services;
 mod message;
 mod missed_stops;
@@ -39,6 +40,7 @@ mod remote_checks;
 mod repair_text;
 mod repeated_outages;
 mod replacing;
+mod risk_messages;
 mod shared_causes;
 mod shared_changes;
 mod side_effects;
@@ -93,6 +95,8 @@ pub struct Leader {
     pub(super) leader_since: Option<Duration>,
     unreported_due: Duration,
     turns: turns::Turns,
+    risk_messages: risk_messages::RiskMessages,
+    letter: letter::LetterTimer,
     pub(super) update_turns: update_turns::UpdateTurns,
 }
 
@@ -126,6 +130,7 @@ impl Leader {
         self.failing_ladders.ladders.clear();
         self.leader_since = None;
         self.update_turns.forget();
+        (self.risk_messages, self.letter) = Default::default();
         self.voter_changes.changing_members = false;
     }
 

@@ -5,6 +5,7 @@ pub mod healing;
 pub mod numbered;
 pub mod recurrence;
 pub mod report;
+pub mod risk;
 pub mod service_status;
 pub mod shared_change;
 pub mod since;

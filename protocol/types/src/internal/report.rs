@@ -6,6 +6,7 @@
 
 use super::{
     healing::{EarlierOutages, LeftDown},
+    risk::Risk,
     service_status::ServiceStatus,
     shared_change::{EditId, Packages},
     since,
@@ -116,6 +117,8 @@ numbered! {
         1 => checks: BTreeMap<Name, CheckDetails>, since since::CHECK_DETAILS;
         /// The latest manual pause of the host also holds the messages about its services.
         2 => is_quiet: bool, since since::DAILY_USE;
+        /// `None` until the host has looked. It only does so if it watches a service.
+        3 => risks: Option<Vec<Risk>>, since since::RISKS;
     }
 }
 

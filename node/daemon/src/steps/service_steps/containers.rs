@@ -1,6 +1,7 @@
 //! The repairs of a container. They have the same conditions as those of a unit.
 
 use super::{Repair, check_of};
+use crate::changes::risks;
 use crate::steps::{healing, step_error::StepError};
 use node_host::{
     containers::ContainerError,
@@ -29,6 +30,9 @@ impl Repair<'_> {
         let state = facts.state(history, uptime());
         self.check_standing_approval(container.name(), (state, true), (facts, history), &around)
             .await?;
+        if !around.is_approved || self.standing_approvals.is_some() {
+            risks::refuse_restart(self.daemon, container.name()).await?;
+        }
         container.start().await.map_err(|error| error.to_string())?;
         Ok(self.announce(container.name(), facts, &around))
     }
@@ -41,6 +45,7 @@ impl Repair<'_> {
         if state != ServiceState::Serving {
             return Err(StepError::spares(name, state));
         }
+        risks::refuse_restart(self.daemon, name).await?;
         let running = Running::of_container(&before);
         healing::confirm_uselessness(
             self.daemon,

@@ -1,6 +1,7 @@
 //! The repairs of a program of supervisord, pm2 or a user's systemd.
 
 use super::{Repair, confirm_failure};
+use crate::changes::risks;
 use crate::steps::{healing, step_error::StepError};
 use node_host::{internal::Running, services::ProgramService};
 use protocol::{
@@ -37,7 +38,15 @@ impl Repair<'_> {
         let restarts = (action == ServiceAction::Restart && !around.is_approved)
             || matches!(program.facts.phase, Phase::Running(_));
         let decide = if restarts { may_restart } else { may_start };
-        match decide(state, &program.history, &around) {
+        let decision = decide(state, &program.history, &around);
+        let is_seen = around.is_approved && self.standing_approvals.is_none();
+        if restarts
+            && !is_seen
+            && (decision.is_ok() || (heals && may_be_useless(&decision, &around)))
+        {
+            risks::refuse_restart(self.daemon, name).await?;
+        }
+        match decision {
             decision if heals && restarts && may_be_useless(&decision, &around) => {
                 let (run, running) =
                     (program.history.run().cloned(), Running::of_program(&program));

@@ -1,6 +1,7 @@
 //! The repairs of a unit of systemd.
 
 use super::{Repair, check_of};
+use crate::changes::risks;
 use crate::{
     checks::check_runner,
     steps::{healing, step_error::StepError, supervised_steps},
@@ -107,6 +108,7 @@ impl Repair<'_> {
         }
         let is_seen = around.is_approved && self.standing_approvals.is_none();
         let edit = if is_seen { Ok(None) } else { unit.pending_edit(configuration).await };
+        let is_unseen_restart = action == ServiceAction::Restart && !is_seen;
         let decision = match action {
             // Someone else was faster.
             ServiceAction::Start if state == ServiceState::Serving => Err(Objection::State(state)),
@@ -127,6 +129,10 @@ impl Repair<'_> {
                 may_restart(state, &unit.history, &around)
             }
         };
+        if is_unseen_restart && (decision.is_ok() || (heals && may_be_useless(&decision, &around)))
+        {
+            risks::refuse_restart(self.daemon, name).await?;
+        }
         match decision {
             decision
                 if heals

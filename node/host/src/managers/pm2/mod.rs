@@ -73,6 +73,27 @@ pub(super) async fn list(owner: &Owner, socket: &Path) -> Result<Vec<Program>, M
     Ok(all.iter().map(|app| app.program(has_twin(app), &log, written)).collect())
 }
 
+/// Whether `pm2 resurrect` would start it.
+pub(super) async fn is_saved(owner: &Owner, socket: &Path, program: &Program) -> io::Result<bool> {
+    #[derive(Deserialize)]
+    struct Saved {
+        name: String,
+    }
+    let path = socket.with_file_name("dump.pm2");
+    let read = owner.run(move || {
+        let flags = OFlags::RDONLY | OFlags::NONBLOCK | OFlags::NOCTTY | OFlags::CLOEXEC;
+        let file = File::from(rustix::fs::open(path, flags, Mode::empty())?);
+        let reader = io::BufReader::new(io::Read::take(file, ANSWER_BYTES_MAX.into()));
+        serde_json::from_reader(reader).or(Err(io::ErrorKind::InvalidData.into()))
+    });
+    let saved: Vec<Saved> = match read.await {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+        other => other?,
+    };
+    let group = program.name.rsplit_once(':').map(|(group, _)| group);
+    Ok(saved.iter().any(|it| it.name == program.name || Some(it.name.as_str()) == group))
+}
+
 pub(super) async fn start(
     owner: &Owner,
     socket: &Path,

@@ -43,9 +43,9 @@ pub(crate) struct UnitState {
     #[serde(rename = "StateChangeTimestampMonotonic", with = "micros")]
     pub(crate) state_change: Duration,
     #[serde(rename = "InactiveExitTimestampMonotonic", with = "micros")]
-    pub(super) inactive_exit: Duration,
+    pub(crate) inactive_exit: Duration,
     #[serde(rename = "ActiveEnterTimestampMonotonic", with = "micros")]
-    pub(super) active_enter: Duration,
+    pub(crate) active_enter: Duration,
     #[serde(rename = "ActiveExitTimestampMonotonic", with = "micros")]
     pub(crate) active_exit: Duration,
     #[serde(rename = "InactiveEnterTimestampMonotonic", with = "micros")]
@@ -55,10 +55,11 @@ pub(crate) struct UnitState {
     #[serde(rename = "ExecMainExitTimestampMonotonic", with = "micros")]
     pub(super) main_exit: Duration,
 
-    pub(super) unit_file_state: String,
-    pub(super) fragment_path: String,
+    pub(crate) unit_file_state: String,
+    pub(crate) fragment_path: String,
+    pub(crate) source_path: String,
     pub(super) drop_in_paths: Vec<String>,
-    pub(super) need_daemon_reload: bool,
+    pub(crate) need_daemon_reload: bool,
     pub(super) r#type: String,
     pub(super) restart: String,
     /// Exit codes, and signals.
@@ -73,6 +74,10 @@ pub(crate) struct UnitState {
     pub(crate) can_reload: bool,
     pub(crate) user: String,
     pub(super) working_directory: String,
+    pub(crate) runtime_directory: Vec<String>,
+    pub(super) root_directory: String,
+    pub(super) root_image: String,
+    pub(super) bus_name: String,
     pub(crate) environment: Vec<String>,
     pub(super) environment_files: Vec<(String, bool)>,
     pub(crate) exec_start_pre: Vec<UnitCommand>,
@@ -81,6 +86,8 @@ pub(crate) struct UnitState {
     pub(crate) exec_reload: Vec<UnitCommand>,
 
     pub(super) wants: Vec<String>,
+    pub(super) wanted_by: Vec<String>,
+    pub(super) required_by: Vec<String>,
     pub(super) requires: Vec<String>,
     pub(super) requisite: Vec<String>,
     pub(super) binds_to: Vec<String>,
@@ -258,6 +265,35 @@ impl UnitState {
 
     pub(crate) fn working_directory(&self) -> &str {
         self.working_directory.trim_start_matches(['!', '-'])
+    }
+
+    /// The units whose start also starts it.
+    pub(crate) fn clients(&self) -> impl Iterator<Item = &String> {
+        self.wanted_by.iter().chain(&self.required_by).chain(&self.bound_by)
+    }
+
+    /// Whether something starts it that is no service. Pacemaker adds a drop-in to its units.
+    pub(crate) fn is_called(&self) -> bool {
+        !(self.triggered_by.is_empty() && self.bus_name.is_empty())
+            || self.clients().any(|it| !it.ends_with(".service"))
+            || self.drop_in_paths.iter().any(|it| it.ends_with("-pacemaker.conf"))
+    }
+
+    /// The paths without which systemd doesn't start it, each with its role.
+    pub(crate) fn needed_paths(&self) -> Vec<(&'static str, &str)> {
+        let environment = self.environment_files.iter().filter(|(_, is_optional)| !is_optional);
+        let mut all = vec![("unit file", self.fragment_path.as_str())];
+        all.extend(environment.map(|(path, _)| ("file of variables", path.as_str())));
+        if self.root_directory.is_empty() && self.root_image.is_empty() {
+            all.extend(self.exec_start.first().map(|it| ("program", it.program.as_str())));
+            all.push(("working directory", &self.working_directory));
+        }
+        all.retain(|(_, path)| path.starts_with('/') && !path.contains('*'));
+        all
+    }
+
+    pub(crate) fn is_masked(&self) -> bool {
+        self.load_state == "masked"
     }
 
     /// The commands of its start.

@@ -1,0 +1,55 @@
+//! Puts the risks of this host into its report, and lists those of all hosts.
+
+use super::{Agent, context::AgentContext};
+use crate::{
+    internal::{RISKS_MAX, Risk},
+    ledger::internal::ignored_in,
+    types::id::{Labels, PeerId},
+};
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct HostRisk {
+    pub peer: PeerId,
+    pub host: String,
+    pub risk: Risk,
+}
+
+/// Whether a host with these labels ignores the risk, or its service.
+pub fn is_dismissed(labels: &Labels, risk: &Risk) -> bool {
+    ignored_in(labels).any(|(_, name)| *name == risk.subject || *name == risk.id.to_string())
+}
+
+/// The next report has the most urgent of these.
+pub fn report_risks(agent: &mut Agent, risks: &[Risk]) {
+    let labels = agent.context.labels();
+    let wanted = risks.iter().filter(|it| !is_dismissed(&labels, it));
+    let mut risks = Vec::from_iter(wanted.map(Risk::bounded));
+    risks.sort_by_key(|it| (!it.is_near, it.kind));
+    risks.truncate(RISKS_MAX);
+    if agent.context.risks.as_ref() != Some(&risks) {
+        agent.context.risks = Some(risks);
+        agent.published.1 = true;
+    }
+}
+
+/// Those of the hosts that are heard, the most urgent first.
+pub fn known_risks(context: &AgentContext) -> Vec<HostRisk> {
+    let mut all = Vec::new();
+    for (peer, member) in context.ledger.roster().running() {
+        let is_heard = peer == context.info.id || context.view.is_alive(peer) != Some(false);
+        let reported = context.view.risks(peer).filter(|_| is_heard).unwrap_or_default();
+        let risks = reported.iter().take(RISKS_MAX).filter(|it| !is_dismissed(&member.labels, it));
+        all.extend(risks.map(|it| HostRisk {
+            peer,
+            host: member.info().name.to_string(),
+            risk: it.bounded(),
+        }));
+    }
+    all.sort_by_cached_key(|it| (!it.risk.is_near, it.risk.kind, it.risk.id, it.host.clone()));
+    all
+}
+
+/// Whether this host may test the settings of its services.
+pub const fn may_run_programs(agent: &Agent) -> bool {
+    !agent.context.policy.observe_only
+}
