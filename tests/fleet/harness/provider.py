@@ -18,6 +18,8 @@ class Provider:
         self.notifications = []
         # The same with their times, such as `(1767225600.0, True, TEXT)` for the end of a problem.
         self.received = []
+        # The time and the text of each risk and letter. They wake no one, so the lists above lack them.
+        self.risks = []
         # One line for each call of a program or a power switch, such as `balancer drain web-2`.
         self.calls = []
         # The calls that fail.
@@ -31,10 +33,14 @@ class Provider:
 
     def notify(self, topic, headers, body):
         if "tags" in headers:
-            is_over, text = headers["tags"] == "white_check_mark", body
+            is_over, is_quiet, text = headers["tags"] == "white_check_mark", headers["priority"] == "1", body
         else:
             message = json.loads(body)
             is_over, text = message["event"] in ("resolved", "repaired", "closed"), message["text"]
+            is_quiet = message["incident"] == "INC-0" and message.get("severity") == "info"
+        if is_quiet:
+            self.risks.append((time.time(), " ".join(text.split())))
+            return
         self.received.append((time.time(), is_over, " ".join(text.split())))
         self.notifications.append(f"{topic} {'over' if is_over else 'problem'}: {' '.join(text.split())}")
 

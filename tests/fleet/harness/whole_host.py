@@ -12,7 +12,7 @@ PREPARE = r"""cd /etc/systemd/system
     printf '[Service]\nExecStart=/bin/sleep infinity\n[Install]\nWantedBy=multi-user.target\n' >worker.service
     systemctl enable --now worker
     systemctl start backup.timer
-    faketime '-85 days' openssl req -x509 -newkey ed25519 -nodes -days 90 -subj /CN=shop -keyout /etc/shop.key -out /etc/shop.pem
+    faketime '-88 days' openssl req -x509 -newkey ed25519 -nodes -days 90 -subj /CN=shop -keyout /etc/shop.key -out /etc/shop.pem
     echo 'ssl_certificate /etc/shop.pem; ssl_certificate_key /etc/shop.key;' >/etc/nginx/conf.d/tls.conf"""
 
 # For each problem: its cause, the message that must follow, and a script that must succeed.

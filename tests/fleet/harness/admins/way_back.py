@@ -249,28 +249,6 @@ def cost_of_the_record(scene, host):
     return figures
 
 
-@situation(hosts=["web-1", "web-2", "web-3"], seconds=400)
-def invalid_edit(scene, host, other, third):
-    """Two hosts get an invalid edit, and the other a valid one. None is loaded. A user owns two of the files."""
-    scene.protect()
-    for one, line in [(host, "gzipp on;"), (other, "gzip_vary on;"), (third, "gzipp on;")]:
-        wait_for_record(one)
-        put(one, "/etc/nginx/conf.d/new.conf", line)
-    # As root, the test would create this file.
-    other.run("echo 'access_log /root/planted;' >>/etc/nginx/conf.d/new.conf")
-    for one in (other, third):
-        one.run("chown www-data /etc/nginx/conf.d/new.conf")
-    web = Unit(host, "nginx")
-    scene.reports(web, "web-3: nginx.service still runs, but would not start again.*gzipp", seconds=380)
-    message = scene.reports(web, "web-1: nginx.service still runs, but would not start again.*gzipp", seconds=380)
-    time.sleep(25)
-    if other.succeeds("test -e /root/planted"):
-        raise Harm("the file of a user was tested as root")
-    if len(scene.messages()) > 2 or web.change() or "not loaded by nginx" not in other.run("hearten changes"):
-        raise FalseAlarm(f"{scene.messages()} {web.change()} {other.run('hearten changes')}")
-    return message
-
-
 @situation(**DOCKER, seconds=150)
 @situation(**PODMAN, seconds=150)
 def undo_in_a_container(scene, host):

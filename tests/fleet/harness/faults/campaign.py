@@ -15,7 +15,7 @@ from pathlib import Path
 
 from .. import image, sandbox
 from ..system import Wrong, attempt, isolate, remove_cgroup, run, wait_for
-from . import judge, public, rivals
+from . import judge, latent, public, rivals
 from .actions import BUSY_SHARE
 from .ailments import JOB_SECONDS
 from .clients import EVERY
@@ -25,7 +25,7 @@ from .machine import FREE_SHARE, Machine
 from .plan import Condition
 from .rounds import Round
 from .site import Site
-from .visits import LAST_SECONDS
+from .visits import LAST_SECONDS, failing
 from .watching import WATCHED
 
 # So many seeds in a row share one installation of a stack.
@@ -74,9 +74,10 @@ class Conditions:
     is_after_work: bool = False
     condition: Condition | None = None
     has_rivals: bool = False
+    is_latent: bool = False
 
     def flags(self) -> str:
-        flags = " --busy" * self.is_busy + " --after-work" * self.is_after_work + " --rivals" * self.has_rivals
+        flags = " --busy" * self.is_busy + " --after-work" * self.is_after_work + " --rivals" * self.has_rivals + " --latent" * self.is_latent
         return flags + f" --condition {self.condition}" * bool(self.condition)
 
 
@@ -111,11 +112,20 @@ class Installation:
             return self.call("side", plan=file.name, guard=guard, seconds=seconds, decisions=str(decisions), reboots=reboots,
                              passwords=self.world["passwords"])
 
+    def play_latent(self, played, plan, decisions):
+        """The agent only gets a change that the clients of the twin have not noticed."""
+        played.plan, played.twin = dataclasses.asdict(plan), self.side(plan, None, latent.TWIN_SECONDS, reboots=True)
+        if not played.void and not failing(played.twin):
+            played.side = self.side(plan, "hearten", latent.WARNS_WITHIN, decisions)
+        return played
+
     def play(self, played, machine, decisions):
         played.world = self.world
         if played.void:
             return played
         site = Site(self.stack, self.number)
+        if self.conditions.is_latent:
+            return self.play_latent(played, latent.LatentGenerator(played.seed, site, self.world).plan(), decisions)
         plan = public.plan(played.seed, site) or Generator(played.seed, site, self.world).plan(self.conditions.is_after_work)
         plan = dataclasses.replace(plan, is_busy=plan.is_busy or self.conditions.is_busy, condition=self.conditions.condition or plan.condition)
         # A job must end. So must the stop of a deadlocked server, which systemd only kills after 90 seconds.

@@ -55,6 +55,8 @@ class Plan:
     pause: int = 0
     is_busy: bool = False
     condition: Condition = Condition.NONE
+    # No one loads the change. A reboot of the twin tells whether it is a fault.
+    is_latent: bool = False
 
     @classmethod
     def of(cls, stored):

@@ -2,6 +2,7 @@
 
 import statistics
 
+from . import latent
 from .cures import CURES
 from .judge import OUTCOMES
 from .plan import Plan
@@ -43,8 +44,18 @@ def comparison(rounds):
     return found
 
 
+def latent_figures(valid, void):
+    def by(key):
+        return {name: counts([one for one in valid if key(one) == name], latent.COLUMNS) for name in sorted(set(map(key, valid)))}
+
+    return {"stacks": by(lambda one: one.stack), "kinds": by(lambda one: one.plan["event"]["kind"]), "total": counts(valid, latent.COLUMNS),
+            "void": void, "median_seconds_to_warn": latent.median_seconds([one.verdict for one in valid])}
+
+
 def figures(rounds, seconds):
     valid = [one for one in rounds if not one.void]
+    if any(one.plan.get("is_latent") for one in valid):
+        return latent_figures([one for one in valid if one.plan.get("is_latent")], len(rounds) - len(valid))
     times = [one.verdict.seconds for one in valid if one.verdict.is_noticed]
 
     def by(key):
@@ -67,6 +78,9 @@ def rows(title, columns, *groups):
 
 
 def table(found):
+    if "score" not in found:
+        details = rows("", latent.COLUMNS, found["stacks"], found["kinds"], {"total": found["total"]})
+        return f"{details}\n\nVoid rounds: {found['void']}. Median time to warn: {found['median_seconds_to_warn']} s."
     details = rows("", COLUMNS, found["stacks"], found["kinds"], found["conditions"], {"of files": found["of_files"], "total": found["total"]})
     notes = [f"Void rounds: {found['void']}."]
     if found["median_seconds_to_notice"] is not None:

@@ -9,7 +9,7 @@ import time
 from pathlib import Path
 
 from ..system import Wrong
-from . import judge
+from . import judge, latent
 from .machine import IDLE_MIN, WAITING_MAX
 from .plan import Plan
 
@@ -39,7 +39,8 @@ class Round:
 
     @functools.cached_property
     def verdict(self):
-        return judge.judge(Plan.of(self.plan), self.world, self.side, self.twin)
+        plan = Plan.of(self.plan)
+        return (latent if plan.is_latent else judge).judge(plan, self.world, self.side, self.twin)
 
     def verdicts(self):
         """Those of all systems."""
@@ -61,7 +62,10 @@ class Round:
         """What each side has seen, in the order of time."""
         lines = [self.line()]
         for title, side in [("With Hearten", self.side), ("Without", self.twin), *self.rivals.items()] * (not self.void):
+            if not side:
+                continue
             entries = [(at, f"{'over' if is_over else 'message'}: {text}") for at, is_over, text in side["messages"]]
+            entries += [(at, f"risk: {text}") for at, text in side.get("risks", [])]
             entries += [(side["done"], f"the event has an error: {error}") for error in side["refusals"]]
             again = side.get("again", {})
             entries += [(one["at"], f"{one['command']}: {one['answer']}") for one in [side["approval"], again.get("approval")] if one]

@@ -15,7 +15,7 @@ from .plan import Condition, Plan
 from .site import Site
 from .stack import Stack
 from .visits import LAST_SECONDS, failing
-from .watching import RESTORES_WITHIN, disturb, limit, reboot, watch
+from .watching import RESTORES_WITHIN, await_warning, disturb, limit, reboot, watch
 from .world import boot, journal
 
 
@@ -62,6 +62,9 @@ def play_event(plan, fleet, clients, guard, seconds):
         guard.learn_of(plan)
     if plan.condition in (Condition.RESTART, Condition.REBOOT):
         found["rebooted_at"] = disturb(plan, host, guard)
+    if plan.is_latent:
+        await_warning(fleet, clients, guard, seconds)
+        return found | {"approval": None, "risks": fleet.provider.risks[:]}
     found["approval"] = watch(plan, fleet, clients, guard, began, seconds)
     return found
 
@@ -111,7 +114,7 @@ def play(fleet, order, ready):
     plan = Plan.of(given["plan"])
     clients, guard, saved = prepare(fleet, order, ready, plan)
     stamps, states = ({host.name: read(host) for host in hosts} for read in (facts.stamps, state_of))
-    cures = None if guard else Cures(plan, clients.site, clients, given["surveys"])
+    cures = None if guard or plan.is_latent else Cures(plan, clients.site, clients, given["surveys"])
     clients.wait_until_served(30)
     found = observe(plan, fleet, clients, guard, order["seconds"])
     lift_limits(fleet.cgroup)
@@ -132,9 +135,10 @@ def play(fleet, order, ready):
         found |= losses(clients, found) if found["lost"] is None else {}
         for host in hosts:
             found["hosts"][host.name]["changes_with_cure"] = changes(host)
-    if order["reboots"]:
-        reboot(fleet.hosts[plan.event.actions[0].host])
+    if order["reboots"] and not failing(found):
+        reboot(host := fleet.hosts[plan.event.actions[0].host])
         found["survives_reboot"] = clients.become_steady(RESTORES_WITHIN)
+        found["lost_by_reboot"] = sorted(states[host.name]["units"].keys() - state_of(host)["units"].keys())
     clients.stop()
     return found
 

@@ -67,3 +67,11 @@ def watch(plan, fleet, clients, guard, since, seconds):
             end = problems[0][0] + ASKS_WITHIN * scale if problems else began + longest
         if now >= max(end, began + shortest):
             return approval
+
+
+def await_warning(fleet, clients, guard, seconds):
+    """The hosts are mostly left alone meanwhile, so that many rounds fit on one machine."""
+    began, provider = time.time(), fleet.provider
+    clients.every = RARELY if guard else EVERY
+    while time.time() < began + seconds and not any(at >= began for at, *_ in provider.risks + provider.received):
+        time.sleep(1)
