@@ -18,7 +18,7 @@ impl Urgency {
         let is = |severity: Severity| {
             message.facts.get("severity").is_some_and(|word| word == severity.as_str())
         };
-        if message.incident.0 == 0 && is(Severity::Info) {
+        if message.incident.0 == 0 && !message.news.is_call() && is(Severity::Info) {
             Self::Lowest
         } else if !message.news.is_call() {
             Self::None

@@ -14,6 +14,10 @@ impl StartHost for Copies {
         path.ends_with(".json").then(|| text.ends_with('}'))
     }
 
+    fn is_usual_port(&self, port: u16) -> bool {
+        port == 8080
+    }
+
     fn day_of(&self, _at: Timestamp) -> String {
         "on Monday".to_owned()
     }
@@ -44,6 +48,7 @@ fn outlook(server: &Server, lacks: &[Lack], tests: &[OwnTest]) -> Outlook {
         history: &server.history,
         name: "shop.service",
         service: &server.services["shop.service"],
+        services: &server.services,
         host: &Copies,
         relations: &Copies,
         start_host: &Copies,
@@ -84,9 +89,17 @@ fn risk_names_the_change_and_its_cure() {
     assert_eq!(risk.effect, "shop won't survive its next restart");
     assert_eq!(
         risk.cause,
-        "/srv/shop/moved.key was renamed on Monday, by the user anna, and it is still needed"
+        "/srv/shop/moved.key was renamed on Monday, by the user anna, and the service needs it"
     );
     assert_eq!(risk.command, "mv -nT /srv/shop/old /srv/shop/moved.key");
+}
+
+#[test]
+fn code_that_now_links_to_nothing_is_a_risk_without_a_mention() {
+    let mut server = shop();
+    server.write("/srv/shop/gone", "run Shop", 1);
+    server.put("/srv/shop/gone", Some(Kind::Link), "new", 500);
+    assert_eq!(causes(&server).len(), 1);
 }
 
 #[test]
@@ -122,6 +135,38 @@ fn edit_without_a_test_needs_a_mistake_that_any_program_would_find() {
         let found = causes(&server);
         assert_eq!(found.len(), expected.iter().len(), "{found:?}");
         assert!(found.iter().zip(expected).all(|(cause, end)| cause.ends_with(end)), "{found:?}");
+    }
+}
+
+#[test]
+fn edit_must_keep_the_ports_that_are_in_use_and_the_names_that_the_code_reads() {
+    for (before, after, expected) in [
+        ("port 9000", "port 9001", Some("it would no longer listen on port 9000")),
+        ("port 9000", "", Some("it would no longer listen on port 9000")),
+        ("port 9000", "port = 9000", None),
+        ("port 8080", "", None),
+        (
+            "cache localhost:80",
+            "cache localhost:81",
+            Some("it would no longer reach nginx.service on port 80"),
+        ),
+        ("cache localhost:80", "", None),
+        ("limit 5000", "limit 6000", None),
+        ("[STORE]", "[STOER]", Some("/srv/shop/orders.py needs STORE")),
+        ("STORE=a", "STORE=b", None),
+        ("COLOR=red", "", None),
+    ] {
+        let mut server = shop();
+        server.shop().ports.insert(8080);
+        server.write("/srv/shop/orders.py", "a = all['STORE']\nb = all['COLOR'] or 1", 2);
+        server.write(SETTINGS, before, 2);
+        server.write(SETTINGS, &format!("{after}\nworkers 4"), 500);
+        let found = causes(&server);
+        assert_eq!(
+            found.first().and_then(|it| Some(it.rsplit_once(", and ")?.1)),
+            expected,
+            "{after}"
+        );
     }
 }
 

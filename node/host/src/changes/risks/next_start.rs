@@ -11,8 +11,10 @@ use protocol_changes::{
     History, Services,
     internal::{NextStart, Outlook, StartHost},
 };
+use rustls_pki_types::{CertificateDer, pem::PemObject};
 use serde::de::IgnoredAny;
 use std::sync::Arc;
+use x509_parser::prelude::{FromDer, X509Certificate};
 
 struct ThisHost;
 
@@ -23,6 +25,11 @@ impl StartHost for ThisHost {
 
     fn is_well_formed(&self, path: &str, text: &str) -> Option<bool> {
         let options = roxmltree::ParsingOptions { allow_dtd: true, ..Default::default() };
+        if text.contains("-----BEGIN CERTIFICATE") {
+            let is_whole = |der: &[u8]| X509Certificate::from_der(der).is_ok();
+            let mut all = CertificateDer::pem_slice_iter(text.as_bytes());
+            return Some(all.all(|it| it.is_ok_and(|der| is_whole(&der))));
+        }
         Some(match path.rsplit_once('.')?.1 {
             "json" => serde_json::from_str::<IgnoredAny>(text).is_ok(),
             "toml" => text.parse::<toml::Table>().is_ok(),
@@ -32,6 +39,12 @@ impl StartHost for ThisHost {
                 .all(|it| <IgnoredAny as serde::Deserialize>::deserialize(it).is_ok()),
             _ => return None,
         })
+    }
+
+    fn is_usual_port(&self, port: u16) -> bool {
+        let list = std::fs::read_to_string("/etc/services").unwrap_or_default();
+        list.is_empty()
+            || list.split_whitespace().any(|it| it.strip_suffix("/tcp") == Some(&port.to_string()))
     }
 
     fn day_of(&self, at: Timestamp) -> String {
@@ -64,7 +77,15 @@ impl Record {
     fn ask<T>(&self, one: &Running, question: impl FnOnce(NextStart<'_>) -> T) -> T {
         let (history, host) = (&self.history, &Lookup(&self.store, &self.services));
         let (name, service) = (&one.name, &one.service);
-        question(NextStart { history, name, service, host, relations: host, start_host: &ThisHost })
+        question(NextStart {
+            history,
+            name,
+            service,
+            services: &self.services,
+            host,
+            relations: host,
+            start_host: &ThisHost,
+        })
     }
 }
 
@@ -121,6 +142,7 @@ mod tests {
             ("a.yml", "a: [1\nb: 2", Some(false)),
             ("a.json", "{\"a\": 1", Some(false)),
             ("a.xml", "<a><b></a>", Some(false)),
+            ("a.pem", "-----BEGIN CERTIFICATE-----\nMIIC\n-----END CERTIFICATE-----", Some(false)),
             ("a.conf", "{", None),
         ] {
             assert_eq!(ThisHost.is_well_formed(path, text), expected, "{text}");

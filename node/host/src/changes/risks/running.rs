@@ -69,7 +69,7 @@ impl Look<'_> {
         let needed =
             unit.needed_paths().into_iter().map(|(role, it)| (role, it.to_owned())).collect();
         let (runs, members) = (unit.is_active(), Members::One(unit.main_pid));
-        Ok(runs.then(|| (Running { unit: Some(unit), needed, ..one }, members)))
+        Ok(runs.then_some((Running { unit: Some(unit), needed, ..one }, members)))
     }
 
     /// Its check reports a manager that can't be asked.
@@ -93,17 +93,7 @@ impl Look<'_> {
         let listed = all.as_ref().as_ref()?.named(&one.name).filter(|it| it.details.runs());
         let Some(listed) = listed else { return Ok(None) };
         let lacks_policy = |policy: &str| ["", "no"].contains(&policy);
-        // The list doesn't show a `docker update`.
-        let details = if self.occasion == Occasion::Routine
-            && !lacks_policy(listed.details.restart_policy())
-        {
-            listed.details.clone()
-        } else {
-            let Ok(found) = crate::containers::Container::find(&one.name, None).await else {
-                return Ok(None);
-            };
-            found.details
-        };
+        let details = &listed.details;
         let is_of_cluster = details.labels().any(|(key, _)| {
             key.starts_with("com.docker.swarm.") || key.starts_with("io.kubernetes.")
         });

@@ -10,6 +10,7 @@ use crate::{
     process::{self, ExitReason, RunOptions},
     system::mounts,
 };
+use node_net::internal::lookup;
 use protocol::document::command::Command;
 use protocol_changes::internal::TestRun;
 use regex::Regex;
@@ -91,9 +92,8 @@ impl SandboxRun {
             let run = self.run_once(&points, &hosts).await;
             let TestRun::Failed(output) = &run else { return run };
             let Some(name) = unresolved_in(output) else { return run };
-            let found =
-                tokio::time::timeout(RESOLVE_WITHIN, tokio::net::lookup_host((name, 0))).await;
-            match found.map(|all| all.ok()?.next()) {
+            let found = tokio::time::timeout(RESOLVE_WITHIN, lookup(&format!("{name}:1"))).await;
+            match found.map(|all| all.ok()?.into_iter().next()) {
                 Ok(Some(address)) if !hosts.contains(&format!(" {name}\n")) => {
                     hosts += &format!("{} {name}\n", address.ip());
                 }

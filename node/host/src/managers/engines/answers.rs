@@ -187,8 +187,12 @@ pub(super) fn label<'a>(labels: &'a Labels, key: &str) -> Option<&'a str> {
 }
 
 impl Event {
+    pub(super) fn container(&self) -> Option<&str> {
+        Some(&self.actor.as_ref()?.id)
+    }
+
     pub(super) fn is_about(&self, container: &str) -> bool {
-        self.actor.as_ref().is_some_and(|actor| actor.id == container)
+        self.container() == Some(container)
     }
 
     pub(crate) fn attribute(&self, key: &str) -> Option<&str> {

@@ -33,6 +33,9 @@ static STREAMS: Mutex<BTreeMap<PathBuf, Stream>> = Mutex::new(BTreeMap::new());
 
 static DEPLOY: Notify = Notify::const_new();
 
+/// The IDs of the containers whose settings `docker update` has changed.
+static UPDATED: Mutex<Vec<String>> = Mutex::new(Vec::new());
+
 #[derive(Default)]
 struct Stream {
     task: Option<JoinHandle<()>>,
@@ -59,6 +62,11 @@ pub(super) async fn next_deploy() {
     DEPLOY.notified().await;
 }
 
+/// Whether this container was updated since the last call.
+pub(super) fn take_update(id: &str) -> bool {
+    UPDATED.lock().extract_if(.., |it| it == id).count() > 0
+}
+
 async fn listen(engine: &Engine) -> anyhow::Result<()> {
     let path = r#"/events?filters={"type":["container","image"]}"#;
     let (mut response, mut unread) =
@@ -70,6 +78,10 @@ async fn listen(engine: &Engine) -> anyhow::Result<()> {
             let event: Event = serde_json::from_slice(unread.drain(..=end).as_slice())?;
             if ABOUT_DEPLOYS.contains(&event.action.as_str()) {
                 DEPLOY.notify_one();
+            } else if event.action == "update" {
+                let mut updated = UPDATED.lock();
+                updated.truncate(KEPT_MAX);
+                updated.extend(event.container().map(str::to_owned));
             } else if ABOUT_ENDS.contains(&event.action.as_str()) {
                 let mut streams = STREAMS.lock();
                 let heard = &mut streams.entry(engine.0.clone()).or_default().heard;

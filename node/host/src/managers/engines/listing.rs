@@ -82,7 +82,9 @@ impl Known {
                 (&it.details.id, &state.status) == (&one.id, &one.state)
                     && (!it.details.runs() || proc.join(state.pid.to_string()).exists())
             });
-            if !is_current && let Some(entry) = inspect(engine, &one.id).await? {
+            if (super::events::take_update(&one.id) || !is_current)
+                && let Some(entry) = inspect(engine, &one.id).await?
+            {
                 self.0.lock().insert(key.clone(), Arc::new(entry));
             }
             keys.insert(key);

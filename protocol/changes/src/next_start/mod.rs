@@ -1,15 +1,15 @@
 //! Says whether a service that runs would start again, and which change prevents that.
 //!
-//! Its manager and its own test have the last word. Without them, only a change counts that takes away what the
-//! service names. Any other change is merely not loaded yet.
+//! Its manager and its own test have the last word. `clues` finds the changes that would break any program.
+//! Any other change is merely not loaded yet.
+
+mod clues;
 
 use crate::{
     change::{Change, Host, Relations},
     history::History,
-    service::{Mentions, Role, Service, is_below},
-    statements::statement,
-    values::is_code,
-    version::{Kind, State, Subject},
+    service::{Role, Service, Services, is_below},
+    version::Kind,
 };
 use protocol_types::{
     internal::risk::{Risk, RiskId, RiskKind},
@@ -17,17 +17,15 @@ use protocol_types::{
 };
 use std::cell::LazyCell;
 
-const TEXTS_MAX: usize = 300;
 const CHANGES_MAX: usize = 200;
-
-/// A line with one of these can do without the file that it names.
-const OPTIONAL: [&str; 5] = ["optional", "exist", "test -", "[ -", "try"];
 
 /// What only the host can look up.
 pub trait StartHost {
     fn groups_of(&self, uid: u32) -> Vec<u32>;
-    /// `None` unless the name of the file says that it has a general format, such as JSON.
+    /// `None` unless it has a general format, such as JSON or PEM.
     fn is_well_formed(&self, path: &str, text: &str) -> Option<bool>;
+    /// Whether programs listen there without being told.
+    fn is_usual_port(&self, port: u16) -> bool;
     /// Such as `on Monday`.
     fn day_of(&self, at: Timestamp) -> String;
     /// The words as one line for a shell.
@@ -77,6 +75,7 @@ pub struct NextStart<'a> {
     pub history: &'a History,
     pub name: &'a str,
     pub service: &'a Service,
+    pub services: &'a Services,
     pub host: &'a dyn Host,
     pub relations: &'a dyn Relations,
     pub start_host: &'a dyn StartHost,
@@ -113,26 +112,6 @@ fn folder_of(path: &str) -> &str {
 
 fn path_of(change: &Change) -> &str {
     change.subject.path().unwrap_or_default()
-}
-
-fn is_part_of_name(c: char) -> bool {
-    c.is_alphanumeric() || "._-".contains(c)
-}
-
-/// Whether the line has this path or a path below it, the name of the file, or that of its module.
-fn names(line: &str, path: &str, is_nearby: bool, may_import: bool) -> bool {
-    let name = name_of(path);
-    let module = name.rsplit_once('.').filter(|_| may_import && is_code(name)).map(|it| it.0);
-    let mut words = line.split(|c: char| !is_part_of_name(c) && c != '/');
-    words.any(|word| {
-        if word.starts_with('/') && (word == path || is_below(word, path)) {
-            return true;
-        }
-        let is_relative = !word.starts_with('/') && is_nearby;
-        let mut parts = word.split(['/', '.']);
-        is_relative
-            && ((name.contains('.') && name_of(word) == name) || parts.any(|it| Some(it) == module))
-    })
 }
 
 impl NextStart<'_> {
@@ -201,9 +180,13 @@ impl NextStart<'_> {
         let texts = LazyCell::new(|| self.texts());
         let mut untested = changes.iter().filter(|it| !is_tested(it));
         let guessed = || {
-            untested.clone().find_map(|change| {
+            changes.iter().find_map(|change| {
                 let is_named = || self.is_named(path_of(change), command_line, &texts);
-                let reason = self.loss(change, &is_named).or_else(|| self.mistake(change))?;
+                let unchecked = || self.loss(change, &is_named).or_else(|| self.mistake(change));
+                // No test knows what other programs expect.
+                let reason = (!is_tested(change)).then(unchecked).flatten().or_else(|| {
+                    self.lost_port(change, &texts).or_else(|| self.lost_name(change, &texts))
+                })?;
                 Some(Obstacle { key: path_of(change), reason, change: Some(change) })
             })
         };
@@ -221,109 +204,6 @@ impl NextStart<'_> {
             format!("{name}: {} is not loaded yet, and no test covers all of it", it.name())
         });
         Outlook { risks: Vec::new(), unchecked: impossible.chain(unloaded).collect() }
-    }
-
-    /// The settings and the code that it loads. A unit says by itself what it needs.
-    fn texts(&self) -> Vec<(&str, String)> {
-        let Self { history, service, host, .. } = *self;
-        let text = |subject: &'_ Subject| {
-            let path = subject.path().filter(|it| !service.only_accesses(it))?;
-            let is_loaded =
-                service.role_of(path) != Some(Role::Unit) && !service.written.contains(path);
-            host.text(
-                &history.current(subject).filter(|it| is_loaded && it.kind == Kind::File)?.content,
-            )
-        };
-        history.subjects().filter_map(|it| it.path().zip(text(it))).take(TEXTS_MAX).collect()
-    }
-
-    fn is_named(&self, path: &str, command_line: &str, texts: &[(&str, String)]) -> bool {
-        let is_in_own_folder = self.service.folders.iter().any(|it| is_below(path, it));
-        let mut others = texts.iter().filter(|(other, _)| *other != path && !is_below(other, path));
-        names(command_line, path, is_in_own_folder, true)
-            || others.any(|(other, text)| {
-                text.lines().filter_map(statement).any(|line| {
-                    let imports = line.contains("import") || line.contains("require");
-                    names(line, path, is_below(path, folder_of(other)), imports)
-                        && !OPTIONAL.iter().any(|it| line.to_lowercase().contains(it))
-                })
-            })
-    }
-
-    /// Why it can't use a path any more that it needs.
-    fn loss(&self, change: &Change, is_named: &dyn Fn() -> bool) -> Option<String> {
-        let (service, path) = (self.service, path_of(change));
-        let before = change.files[0].as_ref().or(change.before.as_ref())?;
-        if change.after.is_none() || change.dangles {
-            // It may create a log or a cache again.
-            let is_input = before.kind == Kind::Folder
-                || !service.only_accesses(path)
-                || !self.host.is_writable_by(&service.users, path, before);
-            return (is_input && is_named()).then(|| "it is still needed".to_owned());
-        }
-        // Its manager reads these as root.
-        let is_its = !matches!(service.role_of(path), Some(Role::Environment | Role::Unit));
-        let after = change.files[1].as_ref().filter(|it| is_its && it.has_attributes_of(before))?;
-        let mut written = service.written.iter().chain(&service.logs);
-        let writes = written.any(|it| it == path || folder_of(it) == path);
-        let needed = if after.kind == Kind::Folder { 1 } else { 4 } | if writes { 2 } else { 0 };
-        let has_lost =
-            |uid: &u32| self.rights(before, *uid) & !self.rights(after, *uid) & needed != 0;
-        let is_locked_out = !service.users.contains(&0) && service.users.iter().any(has_lost);
-        (is_locked_out && (writes || is_named())).then(|| "its user has lost access".to_owned())
-    }
-
-    fn rights(&self, state: &State, uid: u32) -> u32 {
-        let is_in_group = || self.start_host.groups_of(uid).contains(&state.gid);
-        let shift = if state.uid == uid {
-            6
-        } else if is_in_group() {
-            3
-        } else {
-            0
-        };
-        state.mode >> shift & 7
-    }
-
-    /// What is wrong with a new text in any program.
-    fn mistake(&self, change: &Change) -> Option<String> {
-        let (path, [before, after]) = (path_of(change), change.texts.as_ref()?);
-        if self.service.only_accesses(path) || change.kinds() != [Some(Kind::File); 2] {
-            return None;
-        } else if [before, after].map(|it| self.start_host.is_well_formed(path, it))
-            == [Some(true), Some(false)]
-        {
-            return Some("it now has a syntax error".to_owned());
-        }
-        let is_unit = self.service.role_of(path) == Some(Role::Unit);
-        let is_known = |lines: &[String]| {
-            let value = |line: &'_ String| {
-                line.strip_prefix("User=").or(line.strip_prefix("Group=")).map(str::to_owned)
-            };
-            let name =
-                lines.iter().find_map(value).filter(|it| it.starts_with(char::is_alphabetic))?;
-            Some(self.host.public_names().contains(&name))
-        };
-        if is_unit
-            && [is_known(&change.removed), is_known(&change.added)] == [Some(true), Some(false)]
-        {
-            return Some("it now names an account that doesn't exist".to_owned());
-        }
-        let [old, new] = [before, after].map(|it| Mentions::of(it).paths);
-        let is_lasting =
-            |it: &&String| !["/run/", "/var/run/", "/tmp/"].iter().any(|top| it.starts_with(top));
-        let mut replaced = old.difference(&new).map(|it| &it.0).filter(is_lasting);
-        let old_path =
-            replaced.find(|it| !self.service.is_container && !self.host.is_missing(it))?;
-        let was_input = !self.service.only_accesses(old_path)
-            || self
-                .history
-                .current(&Subject::File(old_path.clone()))
-                .is_some_and(|it| it.kind == Kind::Folder);
-        let mut added = new.difference(&old).map(|it| &it.0).filter(is_lasting);
-        added
-            .any(|it| self.host.is_missing(if was_input { it } else { folder_of(it) }))
-            .then(|| "it now names a path that doesn't exist".to_owned())
     }
 
     fn risk(&self, Obstacle { key, reason, change }: &Obstacle<'_>) -> Risk {
