@@ -102,7 +102,7 @@ use arguments::{
     HostCommand, IncidentCommand, JobCommand, MaintenanceCommand, OperatorCommand, RunbookCommand,
     StreamCommand, TokenCommand,
     later::{Later, LaterStatsOptions, LaterUpOptions},
-    later_commands::{self, HoldCommand, LaterCommand},
+    later_commands::{self, HoldCommand, LaterCommand, UnwatchOptions, WatchOptions},
 };
 use clap::FromArgMatches;
 use failures::failure;
@@ -179,6 +179,12 @@ fn carry_out_later(matches: &clap::ArgMatches, command: LaterCommand) -> Result<
         Ok::<_, Failure>(Session::new(data_dir.clone()).with(Later::of(matches), remote))
     };
     match command {
+        LaterCommand::Watch(WatchOptions { cron: Some(files), yes, change, .. }) => {
+            crontabs::watch(&session()?, files, yes, change)
+        }
+        LaterCommand::Unwatch(UnwatchOptions { cron: Some(files), change, .. }) => {
+            crontabs::unwatch(&session()?, files, change)
+        }
         LaterCommand::Watch(options) => watch::run(&session()?, options),
         LaterCommand::Unwatch(options) => watch::end(&session()?, options),
         LaterCommand::Ignore(options) => ignore::run(&session()?, options),

@@ -2,7 +2,7 @@
 
 use super::{
     arguments::later_commands::{UnwatchOptions, WatchOptions},
-    crontabs, discover, documents, format,
+    discover, documents, format,
     ignore::is_name_of,
     session::Session,
 };
@@ -16,10 +16,7 @@ use protocol::document::{
 };
 
 pub(super) fn run(session: &Session, options: WatchOptions) -> Result<(), Failure> {
-    let WatchOptions { subject, health, cron, yes, change } = options;
-    if let Some(files) = cron {
-        return crontabs::watch(session, files, yes, change);
-    }
+    let WatchOptions { subject, health, change, .. } = options;
     let usage = |why: String| Failure::new(Exit::Usage, why);
     let operator = documents::author(session, &change)?;
     let (existing, status) =
@@ -65,11 +62,8 @@ pub(super) fn run(session: &Session, options: WatchOptions) -> Result<(), Failur
 
 pub(super) fn end(
     session: &Session,
-    UnwatchOptions { name, cron, change }: UnwatchOptions,
+    UnwatchOptions { name, change, .. }: UnwatchOptions,
 ) -> Result<(), Failure> {
-    if let Some(files) = cron {
-        return crontabs::unwatch(session, files, change);
-    }
     let (operator, existing) = (documents::author(session, &change)?, discover::existing(session)?);
     let typed = name.trim_start_matches("container:");
     let is_meant = |check: &CheckSpec| {

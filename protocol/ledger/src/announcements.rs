@@ -1,4 +1,4 @@
-//! The risks that people were told of, and the time of the weekly letter.
+//! The risks that were announced, and the time of the weekly letter.
 
 use crate::{
     Ledger,
@@ -17,9 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub const SAID_RISKS_MAX: usize = 50_000;
 
 /// Each with whether it was near.
-pub type SaidRisks = BTreeMap<(PeerId, RiskId), bool>;
-
-pub const fn said_risks(ledger: &Ledger) -> &SaidRisks {
+pub const fn said_risks(ledger: &Ledger) -> &BTreeMap<(PeerId, RiskId), bool> {
     &ledger.new.said_risks
 }
 

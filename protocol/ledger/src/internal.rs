@@ -1,8 +1,6 @@
 //! What only Hearten's own crates share. It can change in any release.
 
-pub use crate::announcements::{
-    SAID_RISKS_MAX, SaidRisks, notifiers_for, said_risks, week_began_at,
-};
+pub use crate::announcements::{SAID_RISKS_MAX, notifiers_for, said_risks, week_began_at};
 pub use crate::apply::claims::assignable_with;
 pub use crate::apply::failed_starts::wait_after_failed_starts;
 pub use crate::documents::specs::Draft;

@@ -5,7 +5,7 @@ use protocol_records::internal::{HoldReview, Trials};
 use protocol_types::{
     format::Format,
     id::{Name, PeerId},
-    internal::{recurrence::Recurrence, since},
+    internal::{recurrence::Recurrence, risk::RiskId, since},
     numbered,
     time::Timestamp,
 };
@@ -30,7 +30,8 @@ numbered! {
         10 => approval_uses: BTreeMap<PeerId, Vec<crate::standing_approvals::Use>>, since since::HEALING;
         /// The repairs that have helped, by their series and host.
         11 => recurrences: BTreeMap<(Name, PeerId), Recurrence>, since since::HEALING;
-        12 => said_risks: crate::announcements::SaidRisks, since since::RISKS;
+        /// Each with whether it was near.
+        12 => said_risks: BTreeMap<(PeerId, RiskId), bool>, since since::RISKS;
         /// When the week of the next letter began.
         13 => week_began_at: Option<Timestamp>, since since::RISKS;
     }

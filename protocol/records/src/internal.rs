@@ -46,11 +46,11 @@ numbered! {
 }
 
 numbered! {
-    /// What people were told without an incident, so that the next leader doesn't repeat it.
+    /// Messages without an incident. The next leader must not repeat them.
     pub struct Announcement {
         /// Each with whether it was near.
         1 => said: Vec<(PeerId, RiskId, bool)>, since since::RISKS;
-        /// If one of these returns, it is news again.
+        /// If one of these returns, it is announced again.
         2 => gone: Vec<(PeerId, RiskId)>, since since::RISKS;
         /// The week of the next letter begins now.
         3 => begins_week: bool, since since::RISKS;

@@ -63,7 +63,7 @@ pub struct AgentContext {
     pub(crate) newest_revision: u64,
     pub(crate) alarms: BTreeMap<Alarm, String>,
     pub(crate) pauses: crate::agent::local_pause::state::LocalPauses,
-    /// Those of this host. `None` until it has looked.
+    /// `None` until this host has looked for risks.
     pub(crate) risks: Option<Vec<crate::internal::Risk>>,
     pub(crate) self_health: SelfHealth,
     pub(crate) watched: WatchedPeers,

@@ -32,7 +32,7 @@ pub fn report_risks(agent: &mut Agent, risks: &[Risk]) {
     }
 }
 
-/// Those of the hosts that are heard, the most urgent first.
+/// Leaves out silent hosts. The most urgent risks come first.
 pub fn known_risks(context: &AgentContext) -> Vec<HostRisk> {
     let mut all = Vec::new();
     for (peer, member) in context.ledger.roster().running() {

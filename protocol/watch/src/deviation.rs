@@ -6,9 +6,11 @@
 use crate::{
     health::{Effect, Fault},
     logged::Shape,
-    rules::clients::Client,
 };
-use protocol::types::time::{Now, Timestamp};
+use protocol::types::{
+    id::{Name, PeerId},
+    time::{Now, Timestamp},
+};
 use protocol_changes::internal::earlier;
 use serde::{Deserialize, Serialize};
 use std::{net::SocketAddr, time::Duration};
@@ -25,6 +27,13 @@ pub(crate) const RARE_EVENTS_MIN: u32 = 3;
 pub(crate) const LOADS_WITHIN: Duration = Duration::from_secs(15);
 /// Without a load, events must stay away for this long.
 const QUIET_MIN: Duration = Duration::from_secs(120);
+
+/// A check on another host.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Client {
+    pub peer: PeerId,
+    pub check: Name,
+}
 
 /// The thing that differs. If several do, a message names the first.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -49,6 +49,7 @@ mod watch;
 pub mod internal {
     pub use crate::{
         absence::{ProgramFinding, UnitFinding, UnitLook, Unlisted},
+        deviation::Client,
         hanging_requests::{Thread, Wait, Waits},
         healing::{ReasonToAsk, Stall, Suspect},
         health::{Effect, Fault, Health},
@@ -65,7 +66,7 @@ pub mod internal {
             certificates::{Certificate, Expiry},
             growth::{Growth, Measure, Resource},
         },
-        rules::{clients::Client, site::NextVisit, timers::Timer},
+        rules::{site::NextVisit, timers::Timer},
         sample::{
             Cause, CheckKind, CheckResult, Clients, Complaint, DownBackend, Input, Loads,
             PortSample, Reach, Run, Sample, SiteSample, Visit, WorkSample,

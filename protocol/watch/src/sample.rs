@@ -3,8 +3,9 @@
 //! The corpus has them as JSON, so a new field needs a default.
 
 use crate::{
+    deviation::Client,
     logged::{Logged, Shape},
-    rules::{clients::Client, timers::Timer},
+    rules::timers::Timer,
 };
 use protocol::{
     internal::ServiceStatus,

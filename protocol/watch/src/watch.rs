@@ -1,6 +1,7 @@
 //! The watcher of one host.
 
 use crate::{
+    deviation::Client,
     deviation::{LOADS_WITHIN, Signal},
     healing::{self, ReasonToAsk, Stall, Suspect},
     health::Health,
@@ -8,9 +9,7 @@ use crate::{
     released::ReleasedService,
     results::{Check, Results, Times},
     rules::{
-        addresses,
-        clients::{self, Client},
-        settings,
+        addresses, clients, settings,
         site::{self, NextVisit, Visitors},
         state::{Around, Service},
         successor,

@@ -26,7 +26,7 @@ pub struct RiskRow {
     pub at_reboot: bool,
 }
 
-/// What a host has found just now.
+/// The result of a fresh look.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RisksView {
     pub risks: Vec<RiskRow>,

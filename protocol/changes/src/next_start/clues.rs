@@ -127,7 +127,7 @@ impl NextStart<'_> {
         state.mode >> shift & 7
     }
 
-    /// What is wrong with a new text in any program.
+    /// A flaw of a new text that any program would refuse.
     pub(super) fn mistake(&self, change: &Change) -> Option<String> {
         let (path, [before, after]) = (path_of(change), change.texts.as_ref()?);
         if self.service.only_accesses(path) || change.kinds() != [Some(Kind::File); 2] {

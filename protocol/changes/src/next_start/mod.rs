@@ -19,7 +19,7 @@ use std::cell::LazyCell;
 
 const CHANGES_MAX: usize = 200;
 
-/// What only the host can look up.
+/// The facts that only the host can look up.
 pub trait StartHost {
     fn groups_of(&self, uid: u32) -> Vec<u32>;
     /// `None` unless it has a general format, such as JSON or PEM.

@@ -1,4 +1,4 @@
-//! What the next start of a service would find.
+//! The risks of the next start.
 
 use super::*;
 use crate::internal::{Lack, NextStart, Outlook, OwnTest, StartHost, TestRun};

@@ -43,13 +43,6 @@ pub struct Letter {
     pub text: String,
 }
 
-#[derive(Debug, Clone, Default)]
-pub(super) struct LetterTimer {
-    due: Option<Duration>,
-    /// The beginning of the week whose letter is on its way.
-    written_for: Option<Timestamp>,
-}
-
 fn end_of_week(began_at: Timestamp) -> Timestamp {
     let weeks =
         began_at.plus(WEEK_MIN).millis().saturating_sub(SENT_AT_MILLIS).div_ceil(WEEK_MILLIS);

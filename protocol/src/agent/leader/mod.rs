@@ -9,6 +9,7 @@
 
 mod agentless_hosts;
 mod aggregate_checks;
+mod announcing;
 pub(super) mod appoint_voters;
 mod attempt_timers;
 pub(super) mod budget_expiry;
@@ -95,8 +96,8 @@ pub struct Leader {
     pub(super) leader_since: Option<Duration>,
     unreported_due: Duration,
     turns: turns::Turns,
-    risk_messages: risk_messages::RiskMessages,
-    letter: letter::LetterTimer,
+    risk_messages: announcing::RiskMessages,
+    letter: announcing::LetterTimer,
     pub(super) update_turns: update_turns::UpdateTurns,
 }
 

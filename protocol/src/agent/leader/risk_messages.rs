@@ -1,10 +1,13 @@
 //! Says each risk once, and once more when it is near. Hosts with the same risk share a message.
 
-use super::notification_facts::Content;
+use super::{
+    announcing::{Key, RiskMessages},
+    notification_facts::Content,
+};
 use crate::{
     agent::{Agent, Output, context::AgentContext},
     document::{Channel, Severity},
-    internal::{Envelope, HostRisk, NewProposal, RiskId, known_risks},
+    internal::{Envelope, HostRisk, NewProposal, known_risks},
     ledger::{
         incident::NotificationKind,
         internal::{SAID_RISKS_MAX, notifiers_for, said_risks},
@@ -13,7 +16,7 @@ use crate::{
     text::counted,
     trigger::description::shortened,
     types::{
-        id::{Labels, Name, PeerId},
+        id::{Labels, Name},
         internal::since,
         time::Now,
     },
@@ -32,17 +35,6 @@ const GONE_AFTER: Duration = Duration::from_secs(900);
 const MESSAGES_MAX: usize = 2;
 const LINES_MAX: usize = 5;
 const RISKS_PER_RECORD: usize = 1_000;
-
-type Key = (PeerId, RiskId);
-
-#[derive(Debug, Clone, Default)]
-pub(super) struct RiskMessages {
-    due: Duration,
-    news_since: Option<Duration>,
-    /// The risks that the log doesn't have yet, each with whether it is near, and with the problem of its message.
-    unlogged: BTreeMap<Key, (bool, String)>,
-    absent_since: BTreeMap<Key, Duration>,
-}
 
 /// The notifiers for a message that wakes no one. A pager only gets what is near.
 pub(super) fn recipients(

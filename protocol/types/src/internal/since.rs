@@ -63,5 +63,5 @@ pub const HEALING: Format = Format(9);
 /// A host says which services have a way back, and a backend learns which check of its client fails.
 pub const WAYS_BACK: Format = Format(9);
 
-/// Hosts report their risks. The log has those that people were told of, and the time of the weekly letter.
+/// Hosts report their risks. The log has the announced ones, and the time of the weekly letter.
 pub const RISKS: Format = Format(9);

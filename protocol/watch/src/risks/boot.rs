@@ -1,4 +1,4 @@
-//! What runs now, but would not be there after a reboot.
+//! Finds the services that a reboot would not bring back.
 
 use protocol::internal::{Risk, RiskId, RiskKind};
 

@@ -3,12 +3,11 @@
 //! The client only raises the suspicion. Its own signed health report confirms it, and ends it.
 
 use super::state::Service;
-use crate::{deviation::Signal, health::Effect};
-use protocol::types::{
-    id::{Name, PeerId},
-    time::{Now, Timestamp},
+use crate::{
+    deviation::{Client, Signal},
+    health::Effect,
 };
-use serde::{Deserialize, Serialize};
+use protocol::types::time::{Now, Timestamp};
 use std::time::Duration;
 
 /// A client may need this long to connect again after a restart of its backend.
@@ -16,13 +15,6 @@ const FAILS_FOR: Duration = Duration::from_secs(8);
 /// It asks before it reports its failure.
 const REPORTED_WITHIN: Duration = Duration::from_secs(60);
 const CLIENTS_MAX: usize = 8;
-
-/// A check on another host.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Client {
-    pub peer: PeerId,
-    pub check: Name,
-}
 
 pub(crate) fn of(service: &Service) -> impl Iterator<Item = &Client> {
     let signals = service.deviations.0.iter().map(|it| &it.signal);

@@ -74,6 +74,7 @@ def set_up_by_hand(scene, host):
         application(host, f"on-{name}", "exec sleep infinity", f"WorkingDirectory=/srv/{name}", "Restart=always")
     application(host, "queue", server.format("queue"), "User=www-data", "Restart=always")
     application(host, "cache", server.format("cache"), "User=www-data", "Restart=always", "RuntimeDirectory=cache")
+    application(host, "passing", "exec sleep infinity", "DynamicUser=yes", "Restart=always")
     scene.protect()
     wait_for_record(host)
     expect(found := risks(host), "on-a.*/srv/a.*fstab", "queue.*RuntimeDirectory=queue")

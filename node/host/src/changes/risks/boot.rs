@@ -1,6 +1,9 @@
 //! Finds what someone has only set up by hand: units, containers, mounts, and folders in `/run`.
 
-use super::{Look, blocking, command_line, running::Running};
+use super::{
+    look::{Look, blocking, command_line},
+    running::Running,
+};
 use crate::{
     changes::{holders::filesystem_of, loads::before_now, scan::time_of},
     inventory,
@@ -23,7 +26,6 @@ use std::{
 const DEPTH_MAX: u32 = 3;
 const TMPFILES: [&str; 2] = ["/etc/tmpfiles.d/*.conf", "/usr/lib/tmpfiles.d/*.conf"];
 
-/// What the host does at a boot.
 struct Boot {
     /// When it has ended.
     ended: Duration,
@@ -226,7 +228,7 @@ impl Look<'_> {
     }
 }
 
-/// systemd waits for such a device, and then opens an emergency shell. A container has no disks of its own.
+/// systemd waits for such a device, and then opens an emergency shell. A container has no devices, so it is left out.
 pub(super) async fn missing_devices(facts: &Facts) -> Result<Vec<Risk>, String> {
     let mounted = facts.filesystems().await.as_ref().clone()?;
     let is_container = Path::new("/run/systemd/container").exists();

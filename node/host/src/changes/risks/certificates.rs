@@ -1,6 +1,9 @@
 //! Gets the chain of each port that is known to speak TLS, and of each file that a server names.
 
-use super::{Look, Occasion, blocking, command_line, running::Running};
+use super::{
+    look::{Look, Occasion, blocking, command_line},
+    running::Running,
+};
 use crate::{
     changes::access, checks::certificates::Trust, inventory, managers::systemd::journal,
     services::uptime, sites, system::service_memory::wall_clock,

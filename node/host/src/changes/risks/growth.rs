@@ -1,6 +1,9 @@
 //! Measures space, inodes and the memory of each service, and keeps their trends.
 
-use super::{Look, blocking, running::Running};
+use super::{
+    look::{Look, blocking},
+    running::Running,
+};
 use crate::{
     changes::holders,
     checks::host_checks,

@@ -9,16 +9,23 @@
 mod boot;
 mod certificates;
 mod growth;
+mod look;
 mod next_start;
 mod own_tests;
 mod running;
 mod sandbox;
 
+pub use look::TestPolicy;
+
 use super::{
     Changes, loads,
     store::{HISTORY, SERVICES},
 };
-use crate::{secrets::Mask, services::uptime, system::Facts};
+use crate::{
+    services::uptime,
+    system::{Facts, internal::refresh_facts},
+};
+use look::{Look, Occasion};
 use protocol::internal::Risk;
 use protocol_changes::{Services, internal::Outlook};
 use protocol_watch::internal::Ripening;
@@ -32,29 +39,6 @@ use tokio::sync::Mutex;
 const LOOK_EVERY: Duration = Duration::from_secs(300);
 /// While the record changes.
 const LOOK_AGAIN: Duration = Duration::from_secs(35);
-
-/// Whether programs may run, and what their output must not show.
-#[derive(Debug, Clone)]
-pub struct TestPolicy {
-    pub may_run: bool,
-    pub mask: Mask,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Occasion {
-    Routine,
-    /// Someone waits for the answer, so nothing may be old.
-    Asked,
-    /// The service is not in the record, so its passwords are not known.
-    Discovery,
-}
-
-struct Look<'a> {
-    changes: &'a Changes,
-    facts: &'a Facts,
-    policy: &'a TestPolicy,
-    occasion: Occasion,
-}
 
 #[derive(Debug, Default)]
 pub struct RiskSearch {
@@ -70,10 +54,6 @@ struct Memory {
     tests: own_tests::Results,
     certificates: certificates::Findings,
     growth: growth::Forecasts,
-}
-
-fn command_line(words: &[&str]) -> String {
-    shlex::try_join(words.iter().copied()).unwrap_or_default()
 }
 
 impl RiskSearch {
@@ -105,7 +85,7 @@ impl RiskSearch {
         (changes, facts): (&Changes, &Facts),
         policy: &TestPolicy,
     ) -> Result<Outlook, String> {
-        facts.forget();
+        refresh_facts(facts);
         let (mut memory, services) = (self.memory.lock().await, changes.services().await);
         let look = Look { changes, facts, policy, occasion: Occasion::Asked };
         let known = BTreeSet::from_iter(services.keys().cloned());
@@ -117,7 +97,7 @@ impl RiskSearch {
         Ok(found)
     }
 
-    /// What keeps this service from starting again, if it runs.
+    /// The risk of this service's next start, if it runs.
     pub async fn of_start(
         &self,
         (changes, facts): (&Changes, &Facts),
@@ -155,10 +135,4 @@ impl Look<'_> {
         found.risks.extend(Box::pin(self.boot_risks(running)).await?);
         Ok(())
     }
-}
-
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> T + Send + 'static,
-) -> Result<T, String> {
-    node_disk::blocking::run_blocking(work).await.map_err(|error| error.to_string())
 }

@@ -1,6 +1,10 @@
 //! Collects the facts about the next start of each service, and lets `protocol_changes` judge them.
 
-use super::{Look, blocking, command_line, own_tests::Results, running::Running};
+use super::{
+    look::{Look, blocking, command_line},
+    own_tests::Results,
+    running::Running,
+};
 use crate::changes::{
     access,
     lookup::Lookup,

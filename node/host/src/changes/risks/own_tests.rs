@@ -1,7 +1,7 @@
 //! The commands with which servers test their settings, and languages their code. Each runs again only after a change.
 
 use super::{
-    Look, Occasion, blocking,
+    look::{Look, Occasion, blocking},
     running::{Running, arguments_of, program_of},
     sandbox::SandboxRun,
 };
@@ -41,7 +41,7 @@ struct Plan {
     file: Option<(String, String)>,
     is_thorough: bool,
     run: SandboxRun,
-    /// The files of the user as whom it runs, in place of root.
+    /// Users can write these files, so it doesn't run as root.
     foreign: Vec<String>,
     /// It has passed when the service started.
     has_passed: bool,
@@ -230,10 +230,10 @@ impl Planner<'_> {
         let maps = members::text(self.proc, pid, "maps");
         let mut removed =
             maps.lines().filter_map(|it| it.strip_suffix(" (deleted)")?.get(it.find('/')?..));
-        let library = removed.find(|it| it.contains(".so") && !Path::new(it).exists())?;
+        let path = removed.find(|it| it.contains(".so") && !Path::new(it).exists())?;
         let program = program_of(self.proc, pid)?.into_os_string().into_string().ok()?;
         let words = ["sh", "-c", r#"! ldd "$0" | grep 'not found'"#, &program];
-        let fingerprint = stamp_of(SHARED.into_iter().chain([library, &program])).finish();
+        let fingerprint = stamp_of(SHARED.into_iter().chain([path, &program])).finish();
         let mut plan =
             Plan::new("ldd", &words, self.user_of(pid).unwrap_or(Writer::Agent), fingerprint);
         plan.run.variables = self.one.unit.as_ref().and_then(|it| reload::variables_of(it))?;

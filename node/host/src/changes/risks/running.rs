@@ -1,6 +1,6 @@
 //! Finds the services that run now, and what their managers would miss at the next start.
 
-use super::{Look, Occasion, blocking};
+use super::look::{Look, Occasion, blocking};
 use crate::{
     changes::access::{self, Writer},
     managers::{engines::listing, program_service::ProgramService, programs, systemd::UnitState},
@@ -28,7 +28,7 @@ pub(super) struct Running {
     pub(super) unit: Option<Arc<UnitState>>,
     /// The paths that its manager needs, each with its role.
     needed: Vec<(&'static str, String)>,
-    /// What its manager says about the next boot, unless that is systemd.
+    /// Only for a container or a program.
     pub(super) gap: Option<BootGap>,
 }
 
@@ -133,7 +133,7 @@ impl Running {
                 format!("/etc/systemd/system/{}", unit.name),
                 "its unit is masked or removed".to_owned(),
             ),
-            Some(unit) if !has_account(&unit.user) => {
+            Some(unit) if !unit.dynamic_user && !has_account(&unit.user) => {
                 lack("/etc/passwd".to_owned(), format!("its user {} is missing", unit.user))
             }
             Some(_) | None => self.needed.iter().filter_map(of_path).collect(),
@@ -152,7 +152,7 @@ impl Running {
     }
 }
 
-/// Only `id` knows the accounts of a directory server, and those that systemd makes up.
+/// Only `id` knows the accounts of a directory server.
 fn has_account(user: &str) -> bool {
     !user.starts_with(char::is_alphabetic)
         || access::public_names().contains(user)

@@ -3,7 +3,7 @@
 //! Servers open their logs even for a test, so a read-only view would fail each of them. Instead, each file system gets an
 //! overlay in memory, which vanishes afterward. A socket can't be reached through an overlay.
 
-use super::{blocking, command_line};
+use super::look::{blocking, command_line};
 use crate::{
     changes::access::Writer,
     environment::Environment,

@@ -73,6 +73,7 @@ pub(crate) struct UnitState {
     pub(crate) delegate: bool,
     pub(crate) can_reload: bool,
     pub(crate) user: String,
+    pub(crate) dynamic_user: bool,
     pub(super) working_directory: String,
     pub(crate) runtime_directory: Vec<String>,
     pub(super) root_directory: String,
