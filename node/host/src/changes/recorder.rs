@@ -96,6 +96,11 @@ impl Recorder {
                 .zip(new.loads().last())
                 .is_some_and(|(a, b)| b.since(*a).as_secs() < 2);
             let exists = |path: &String| Path::new(path).exists();
+            // It has loaded these, although no search can find them now.
+            let is_removed = |it: &Root| {
+                !exists(&it.path) && old.releases.is_empty() && old.served_root(&it.path).is_none()
+            };
+            new.roots.extend(old.roots.iter().filter(|it| is_same_load && is_removed(it)).cloned());
             new.written.extend(
                 old.written
                     .into_iter()
@@ -287,5 +292,34 @@ impl Recorder {
             Some((name.clone(), (*at, (*subject).clone())))
         });
         self.pending = pending.collect();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use protocol_changes::Service;
+
+    #[test]
+    fn removed_settings_belong_to_a_service_until_its_next_load() {
+        let service = |run: &str, second: u64, path: Option<&str>| {
+            let root = |it: &str| Root {
+                path: it.to_owned(),
+                scope: Scope::Tree,
+                role: Role::Configuration,
+            };
+            let mut service = Service::default();
+            (service.run, service.roots) = (run.to_owned(), path.map(root).into_iter().collect());
+            service.record_load(Timestamp::from_millis(second * 1_000));
+            Services::from([("shop".to_owned(), service)])
+        };
+        let mut recorder = Recorder {
+            services: service("a", 10, Some("/etc/removed-shop")),
+            ..Recorder::default()
+        };
+        for (run, second, count) in [("a day later", 10, 1), ("restarted", 99, 0)] {
+            recorder.replace_services(service(run, second, None));
+            assert_eq!(recorder.services["shop"].roots.len(), count, "{run}");
+        }
     }
 }

@@ -126,6 +126,21 @@ def certificates_as_served(scene, host):
     return warnings(scene)[0]
 
 
+@situation(seconds=100)
+def damaged_key_file(scene, host):
+    """The record keeps no copy of a file with a key. The test of HAProxy still finds its damage."""
+    pem = "/etc/ssl/private/shop.pem"
+    host.run(f"umask 077; openssl req -x509 -newkey rsa:2048 -nodes -days 90 -subj /CN=shop -keyout - -out - 2>/dev/null >{pem}")
+    host.run(f"printf 'frontend shop\\n bind :8443 ssl crt {pem}\\n' >>/etc/haproxy/haproxy.cfg")
+    Unit(host, "haproxy").start()
+    scene.protect()
+    wait_for_record(host)
+    expect(risks(host))
+    host.run(f"sed -i 35d {pem}")
+    expect(found := risks(host), "haproxy.*shop.pem changed.*unable to load")
+    return found[0]["cause"]
+
+
 @situation(seconds=150)
 def watch_cron(scene, host):
     """One command watches two jobs that hide their errors, and another restores the crontabs."""

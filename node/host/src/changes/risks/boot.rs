@@ -33,6 +33,7 @@ struct Boot {
     /// The commands of cron, `rc.local` and the units, which can start or create anything.
     scripts: Vec<(String, String)>,
     units: Vec<Arc<UnitState>>,
+    has_containers: bool,
 }
 
 fn text_of(paths: impl Iterator<Item = PathBuf>) -> String {
@@ -106,6 +107,7 @@ impl Look<'_> {
         }
         let ended = self.unit("multi-user.target").await?.active_enter;
         let units = self.facts.recent_unit_states().await.as_ref().clone()?;
+        let has_containers = running.iter().any(|it| it.service.is_container);
         let boot = blocking(move || {
             let of_unit = |it: &Arc<UnitState>| {
                 let words = it.commands().flat_map(|it| &it.words).map(String::as_str);
@@ -122,6 +124,7 @@ impl Look<'_> {
                 fstab: text_of([PathBuf::from("/etc/fstab")].into_iter()),
                 scripts,
                 units,
+                has_containers,
             })
         })
         .await?;
@@ -161,9 +164,17 @@ impl Look<'_> {
         let gap = match &one.unit {
             // A job that someone has started is not meant to come back.
             Some(unit)
-                if !unit.is_lasting() && service.ports.is_empty() && service.sockets.is_empty() =>
+                if unit.unit_file_state != "disabled"
+                    && !unit.is_lasting()
+                    && service.ports.is_empty()
+                    && service.sockets.is_empty() =>
             {
                 None
+            }
+            // Its socket only starts it for the first command, so its containers would wait for that.
+            Some(unit) if unit.name == "docker.service" && boot.has_containers => {
+                let is_called = unit.clients().next().is_some();
+                Starter { is_called, ..self.starter(unit, 0).await? }.gap()
             }
             Some(unit) => self.starter(unit, 0).await?.gap(),
             None => one.gap.clone(),

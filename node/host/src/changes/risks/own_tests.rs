@@ -137,9 +137,11 @@ impl Planner<'_> {
         let (unit, pid) = (unit.as_ref()?, *pids.first()?);
         let (start, variables) = (unit.exec_start.first()?, reload::variables_of(unit)?);
         let of_unit = || {
-            let Some(words) = reload::test_command(unit, &variables) else {
+            let Some(mut words) = reload::test_command(unit, &variables) else {
                 return test_of_server(&start.program, &reload::arguments_of(start, &variables)?);
             };
+            // With it, HAProxy hides its errors.
+            words.retain(|it| it != "-q");
             let option = if words.iter().any(|it| it == "-t") { "-t" } else { "-c" };
             let name = start.program.rsplit('/').next()?;
             Some((format!("{name} {option}"), words, name != "apachectl" && name != "httpd"))
@@ -357,7 +359,7 @@ impl Plan {
                         .as_ref()
                         .map_or("run it to see why".to_owned(), |it| format!("it names {it}"))
                 } else {
-                    excerpt(&look.policy.mask.redact_log(&output))
+                    excerpt(&look.policy.mask.redact_log(&output), suspect.as_deref())
                 };
                 usual = usual.or(suspect.is_none().then(|| TestRun::Failed(error.clone())));
                 TestRun::Failed(error)
@@ -373,16 +375,32 @@ impl Plan {
     }
 }
 
-fn excerpt(output: &str) -> String {
-    let errors = log_lines::new_lines(output, "", "").join("\n");
-    cause::excerpt(&errors)
-        .or_else(|| cause::excerpt(output))
-        .unwrap_or_else(|| "it doesn't say why".to_owned())
+/// A server may end with a general complaint. The line about the changed file says more, and shows that it is the cause.
+fn excerpt(output: &str, changed: Option<&str>) -> String {
+    let name = changed.and_then(|it| it.rsplit('/').next());
+    let line = output.lines().find(|line| name.is_some_and(|it| line.contains(it)));
+    let text = line.unwrap_or(output);
+    let errors = log_lines::new_lines(text, "", "").join("\n");
+    let error = cause::excerpt(&errors).or_else(|| cause::excerpt(text));
+    let error = error.unwrap_or_else(|| "it doesn't say why".to_owned());
+    match name.filter(|it| !error.contains(it)) {
+        Some(name) => format!("{name}: {error}"),
+        None => error,
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn line_about_the_changed_file_is_quoted_and_not_the_last_one() {
+        let output = "[ALERT] unable to load certificate from '/etc/a.pem'\n[ALERT] Fatal errors found in configuration.";
+        assert_eq!(
+            excerpt(output, Some("/etc/a.pem")),
+            "[ALERT] unable to load certificate from '/etc/a.pem'"
+        );
+    }
 
     #[test]
     fn test_reads_the_files_that_the_server_reads_and_other_programs_have_none() {

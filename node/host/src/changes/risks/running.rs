@@ -147,7 +147,8 @@ impl Running {
         words.extend(self.needed.iter().map(|(_, path)| path.clone()));
         words
             .extend(self.unit.iter().flat_map(|it| &it.exec_start).flat_map(|it| it.words.clone()));
-        words.extend(self.service.folders.iter().cloned());
+        // A unit names its folder itself, perhaps through a link to the newest release.
+        words.extend(self.service.folders.iter().filter(|_| self.unit.is_none()).cloned());
         words.join(" ")
     }
 }
