@@ -125,7 +125,7 @@ fn outage(driver: &mut Driver, host: u64, needs_person: bool) {
     if needs_person {
         let incident = driver.ledger.open_incidents().next().expect("it asks").id;
         let order = ordered(
-            incident.0.try_into().expect("few"),
+            incident.0,
             at(driver.now + HOUR),
             Action::Approve { incident },
         );

@@ -18,8 +18,10 @@ class Provider:
         self.notifications = []
         # The same with their times, such as `(1767225600.0, True, TEXT)` for the end of a problem.
         self.received = []
-        # The time and the text of each risk and letter. They wake no one, so the lists above lack them.
+        # The time and the text of each risk and letter.
         self.risks = []
+        # They wake no one. So a judge that counts pages keeps them out of the first two lists.
+        self.hides_risks = False
         # One line for each call of a program or a power switch, such as `balancer drain web-2`.
         self.calls = []
         # The calls that fail.
@@ -40,7 +42,8 @@ class Provider:
             is_quiet = message["incident"] == "INC-0" and message.get("severity") == "info"
         if is_quiet:
             self.risks.append((time.time(), " ".join(text.split())))
-            return
+            if self.hides_risks:
+                return
         self.received.append((time.time(), is_over, " ".join(text.split())))
         self.notifications.append(f"{topic} {'over' if is_over else 'problem'}: {' '.join(text.split())}")
 

@@ -65,6 +65,7 @@ def main(module, image, name, order):
 
     def fleet_of(hosts, labels, **options):
         fleets.append(Fleet(Path(image), name, hosts, labels, **options))
+        fleets[-1].provider.hides_risks = True
         return fleets[-1]
 
     def ready():
