@@ -124,11 +124,7 @@ fn outage(driver: &mut Driver, host: u64, needs_person: bool) {
     driver.pass(90_000);
     if needs_person {
         let incident = driver.ledger.open_incidents().next().expect("it asks").id;
-        let order = ordered(
-            incident.0,
-            at(driver.now + HOUR),
-            Action::Approve { incident },
-        );
+        let order = ordered(incident.0, at(driver.now + HOUR), Action::Approve { incident });
         driver.write(Record::Ordered { order }).expect("it is taken");
     }
     driver.until("its end", |it| it.ledger.open_incidents().next().is_none());

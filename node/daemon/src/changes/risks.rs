@@ -23,7 +23,10 @@ fn policy(daemon: &Daemon) -> TestPolicy {
 
 fn redacted(daemon: &Daemon, mut risks: Vec<Risk>) -> Vec<Risk> {
     for risk in &mut risks {
-        for text in [&mut risk.effect, &mut risk.cause, &mut risk.command] {
+        // The rest of an effect are our own words, and one of them may look like a password.
+        let has_secret = *crate::outgoing::redacted(daemon, &risk.subject) != risk.subject;
+        let effect = has_secret.then_some(&mut risk.effect);
+        for text in [&mut risk.cause, &mut risk.command].into_iter().chain(effect) {
             *text = crate::outgoing::redacted(daemon, text).into();
         }
     }
