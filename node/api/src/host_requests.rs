@@ -1,7 +1,7 @@
 //! Further requests on the control socket. They are about this host, so no remote machine can send them.
 
 use node_host::internal::UndoRequest;
-use protocol::record::pause::Pause;
+use protocol::{internal::PauseChange, record::pause::Pause};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 
@@ -28,13 +28,17 @@ pub enum HostRequest {
     Undo { request: UndoRequest, change: String },
     /// Looks for the risks of this host now.
     Risks,
+    /// Starts or ends the pause of one caller, and leaves those of others alone.
+    ChangePause(PauseChange),
 }
 
 impl HostRequest {
     pub(crate) const fn patience(&self) -> Duration {
         match self {
             Self::OwnHolds | Self::UpdateTurn { .. } => ANSWER_WITHIN,
-            Self::PauseQuietly(_) | Self::PreviewUndo(_) | Self::Risks => CAUSE_WITHIN,
+            Self::PauseQuietly(_) | Self::ChangePause(_) | Self::PreviewUndo(_) | Self::Risks => {
+                CAUSE_WITHIN
+            }
             Self::Undo { .. } => UNDO_WITHIN,
             Self::Settle { timeout, .. } => timeout.saturating_add(CAUSE_WITHIN),
         }
@@ -53,6 +57,13 @@ pub enum TurnView {
         packages: Vec<String>,
         sentences: Vec<String>,
     },
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ChangedPause {
+    pub logged: bool,
+    /// What holds the repairs now. It may be the pause of someone else.
+    pub in_effect: Option<Pause>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

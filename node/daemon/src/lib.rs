@@ -47,6 +47,12 @@ pub use intake::job_spool;
 #[doc(hidden)]
 pub use node_api::peer_messages::{PeerRequest, PeerResponse};
 
+/// Items for Hearten's own crates.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::steps::pause_holders::change_saved_pause;
+}
+
 pub use lifecycle::startup::{Running, run};
 pub use node_agent::clock;
 pub use notifications::web_addresses;

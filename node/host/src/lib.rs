@@ -67,6 +67,7 @@ pub mod internal {
         survey::internal::{crontabs, is_own_job},
         system::internal::refresh_facts,
         system::{
+            ancestors::{own_ancestors, still_runs},
             machine::Machine,
             service_memory::{ask_watch, tell_watch, watch_time},
         },

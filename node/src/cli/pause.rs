@@ -3,26 +3,27 @@
 use super::{
     arguments::{
         PauseOptions, REASON_OF_ROOT,
-        later::{LaterPauseOptions, OtherHost},
+        later::{LaterPauseOptions, LaterUnpauseOptions, OtherHost},
     },
     format,
     session::{Session, needs_host},
 };
 use node_api::{
     Exit, Failure, Query, Request, client,
-    host_requests::HostRequest,
+    host_requests::{ChangedPause, HostRequest},
     views::{MeshView, PausedView, PeerView, envelope::read},
 };
-use node_daemon::local_pause;
+use node_daemon::{internal::change_saved_pause, local_pause};
 use node_setup::data_dir;
 use protocol::{
+    internal::{PauseCaller, PauseChange},
     record::{
         operator_command::Action,
         pause::{Pause, PauseSource},
     },
     types::{id::IncidentId, time::format_span},
 };
-use std::time::Duration;
+use std::{io::IsTerminal, time::Duration};
 
 pub(super) fn pause(session: &Session, options: PauseOptions) -> Result<(), Failure> {
     let PauseOptions { lasts, reason, apt } = options;
@@ -33,19 +34,30 @@ pub(super) fn pause(session: &Session, options: PauseOptions) -> Result<(), Fail
     // A step can run this command, for example through apt. It must not hold its own incident.
     let except = std::env::var("HEARTEN_INCIDENT").ok().and_then(|id| IncidentId::parse(&id).ok());
     let is_quiet = session.later.options::<LaterPauseOptions>().quiet;
-    let ends_quiet = !apt && !is_quiet && local_pause::holds_messages(session.data());
-    let note = send(session, Pause { source, lasts, reason, except }, is_quiet)?;
+    let was_quiet = !apt && !is_quiet && local_pause::holds_messages(session.data());
+    let (now, note) = send(session, Pause { source, lasts, reason, except }, is_quiet, false)?;
     let held = if is_quiet { "repairs and messages" } else { "repairs" };
     format::message(&format!(
         "the {held} of this host are paused for {}; `hearten unpause` ends that{note}",
         format_span(lasts)
     ));
-    if ends_quiet {
+    if let Some(other) = now.filter(|it| it.lasts > lasts) {
+        format::message(&other_pause(&other));
+    }
+    if was_quiet && !local_pause::holds_messages(session.data()) {
         format::message(
             "this replaces a quiet pause, so messages are sent again; to hold them, add --quiet",
         );
     }
     Ok(())
+}
+
+fn other_pause(Pause { lasts, reason, .. }: &Pause) -> String {
+    format!(
+        "another pause goes on for {} ({}); `hearten unpause --all` ends that too",
+        format_span(*lasts),
+        format::table::one_line(reason)
+    )
 }
 
 /// Returns `false` if the command is about this host.
@@ -75,10 +87,15 @@ pub(super) fn unpause(session: &Session) -> Result<(), Failure> {
     }
     let end = |source| {
         let reason = "the pause was ended".to_owned();
-        send(session, Pause { source, lasts: Duration::ZERO, reason, except: None }, false)
+        let pause = Pause { source, lasts: Duration::ZERO, reason, except: None };
+        send(session, pause, false, session.later.options::<LaterUnpauseOptions>().all)
     };
     end(PauseSource::Apt)?;
-    let note = end(PauseSource::Manual)?;
+    let (other, note) = end(PauseSource::Manual)?;
+    if let Some(other) = other {
+        format::message(&format!("your pause has ended, but {}{note}", other_pause(&other)));
+        return Ok(());
+    }
     // Without an agent, no one knows.
     let own = session.ask_for::<MeshView>(Query::Mesh);
     let own = own
@@ -93,27 +110,57 @@ pub(super) fn unpause(session: &Session) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Returns a note for the user if the mesh does not know the change yet.
-fn send(session: &Session, pause: Pause, is_quiet: bool) -> Result<&'static str, Failure> {
+/// Returns the manual pause that is in effect now, and a note for the user if the mesh does not know the change yet.
+fn send(
+    session: &Session,
+    pause: Pause,
+    is_quiet: bool,
+    ends_all: bool,
+) -> Result<(Option<Pause>, &'static str), Failure> {
     pause.validate().map_err(|why| Failure::new(Exit::Usage, why.to_string()))?;
-    let is_member = data_dir::config_path(session.data()).exists();
-    let answer = if is_quiet {
-        client::call_host(session.data(), &HostRequest::PauseQuietly(pause.clone()))
-            .and_then(|it| read(&it))
-    } else {
-        session.ask_for(Request::PauseHost { pause: pause.clone() })
+    let (data, ancestors) = (session.data(), node_host::internal::own_ancestors());
+    let caller = PauseCaller { ancestors, has_terminal: std::io::stdin().is_terminal() };
+    let change = PauseChange { pause: pause.clone(), is_quiet, caller, ends_all };
+    let is_manual = pause.source == PauseSource::Manual;
+    let answer = is_manual.then(|| {
+        client::call_host(data, &HostRequest::ChangePause(change.clone())).and_then(|it| read(&it))
+    });
+    let answer = match answer {
+        // An older agent doesn't know that request.
+        None | Some(Err(Failure { exit_code: Exit::Failed, .. })) => {
+            replace(session, pause.clone(), is_quiet)
+        }
+        Some(answer) => answer,
     };
     match answer {
-        Ok(PausedView { logged: true, .. }) => Ok(""),
-        Ok(_) => Ok("\nthe other hosts learn of it when the mesh has a leader"),
-        Err(failure) if failure.exit_code == Exit::Unavailable && is_member => {
-            local_pause::save_with(session.data(), &pause, is_quiet).map_err(|error| {
+        Ok(ChangedPause { logged: true, in_effect }) => Ok((in_effect, "")),
+        Ok(changed) => {
+            Ok((changed.in_effect, "\nthe other hosts learn of it when the mesh has a leader"))
+        }
+        Err(failure)
+            if failure.exit_code == Exit::Unavailable && data_dir::config_path(data).exists() =>
+        {
+            let saved = match is_manual {
+                true => change_saved_pause(data, change).map(|it| it.in_effect),
+                false => local_pause::save(data, &pause).map(|()| None),
+            };
+            let in_effect = saved.map_err(|error| {
                 Failure::unavailable(format!(
                     "{failure}; the pause could not be saved either: {error}"
                 ))
             })?;
-            Ok("\nthe agent does not answer: it reads this change when it starts")
+            Ok((in_effect, "\nthe agent does not answer: it reads this change when it starts"))
         }
         Err(failure) => Err(failure),
     }
+}
+
+/// Replaces the pause of its source, whoever has started that.
+fn replace(session: &Session, pause: Pause, is_quiet: bool) -> Result<ChangedPause, Failure> {
+    let PausedView { logged, .. } = if is_quiet {
+        read(&client::call_host(session.data(), &HostRequest::PauseQuietly(pause))?)?
+    } else {
+        session.ask_for(Request::PauseHost { pause })?
+    };
+    Ok(ChangedPause { logged, in_effect: None })
 }

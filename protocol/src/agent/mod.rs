@@ -48,7 +48,7 @@ mod job_reporters;
 mod known_leader;
 mod last_probe;
 pub mod leader;
-mod local_pause;
+pub(crate) mod local_pause;
 mod local_repair;
 mod local_starts;
 pub mod log_clock;

@@ -26,6 +26,30 @@ fn files_of_steps_are_readable_unless_the_step_sets_a_umask() -> Result<()> {
 }
 
 #[test]
+fn deploy_leaves_the_pause_of_an_admin_alone() -> Result<()> {
+    let mut mesh = Mesh::sized(1)?;
+    let deploy = |host: &Host| -> Result<String> {
+        let script = r#""$0" pause --quiet --for 90m --reason deploy && "$0" unpause && true"#;
+        let mut shell = Command::new("sh");
+        shell.args(["-c", script]).arg(&host.program).env("HEARTEN_DATA_DIR", &host.data);
+        let output = shell.output()?;
+        ensure!(output.status.success(), "{output:?}");
+        Ok(String::from_utf8(output.stderr)?)
+    };
+    mesh[0].ok(&["pause", "--for", "1h", "--reason", "new kernel"])?;
+    let said = deploy(&mesh[0])?;
+    ensure!(said.contains("another pause goes on") && said.contains("(new kernel)"), "{said}");
+    mesh.hosts[0].kill()?;
+    deploy(&mesh[0])?;
+    mesh.hosts[0].start()?;
+    let status = until("the agent answers", || mesh[0].status())?;
+    assert_eq!(status["pauses"][0]["reason"], "new kernel");
+    mesh[0].ok(&["unpause"])?;
+    assert_eq!(mesh[0].status().context("a status")?["pauses"], serde_json::json!([]));
+    Ok(())
+}
+
+#[test]
 #[ignore = "slow"]
 fn pause_needs_no_agent_and_outlasts_a_restart() -> Result<()> {
     let mut mesh = Mesh::sized(1)?;

@@ -87,7 +87,7 @@ calls! {
         }
         Control: HostRequest {
             Group => OwnHolds Settle,
-            Owner => UpdateTurn PauseQuietly PreviewUndo Undo Risks,
+            Owner => UpdateTurn PauseQuietly PreviewUndo Undo Risks ChangePause,
         }
         Order: Action {
             Operator(Approver) => Freeze Unfreeze Close Approve ApproveRequest Deny Acknowledge
@@ -121,7 +121,7 @@ calls! {
         Operator(Author) => Apply Discover,
         Operator(Admin) => ChangeTrust ChangeOperators Invite InviteEverywhere,
         NoOne => Leave RepairAudit Ledger RecoverySurvey Recover Upgrade PauseHost RunCheck
-            OwnHolds Settle UpdateTurn PauseQuietly PreviewUndo Undo Risks,
+            OwnHolds Settle UpdateTurn PauseQuietly PreviewUndo Undo Risks ChangePause,
     }
     Http {
         Anyone => "GET /" "GET /ping" "GET /livez" "GET /readyz" "GET /style.css" "GET /live.js"

@@ -25,6 +25,9 @@ pub(crate) async fn answer(
         HostRequest::PauseQuietly(pause) => {
             crate::steps::local_pause::set_with(daemon, pause, true).await
         }
+        HostRequest::ChangePause(change) => {
+            json(&crate::steps::pause_holders::change(daemon, change).await?)
+        }
         HostRequest::PreviewUndo(request) => {
             json(&Box::pin(local_undo::plan(daemon, request)).await?.preview)
         }

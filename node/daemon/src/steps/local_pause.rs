@@ -60,6 +60,12 @@ fn quiet_pause(data: &Path) -> Saved {
     saved_state::load::<Saved>(data, QUIET_FILE).filter(|quiet| manual.as_ref() == Some(quiet))
 }
 
+/// The latest manual pause, whether it is quiet, and its start.
+pub(super) fn manual_pause(data: &Path) -> Option<(Pause, bool, Timestamp)> {
+    let (pause, began) = saved_state::load::<Saved>(data, &file(PauseSource::Manual))?;
+    Some((pause, quiet_pause(data).is_some(), began))
+}
+
 /// Whether a quiet pause is in effect.
 #[doc(hidden)]
 pub fn holds_messages(data: &Path) -> bool {
@@ -70,17 +76,22 @@ pub(crate) async fn set(daemon: &Daemon, pause: Pause) -> Result<Value, Failure>
     set_with(daemon, pause, false).await
 }
 
-pub(crate) async fn set_with(
-    daemon: &Daemon,
-    pause: Pause,
-    is_quiet: bool,
-) -> Result<Value, Failure> {
+pub(super) fn check_format(daemon: &Daemon, is_quiet: bool) -> Result<(), Failure> {
     if is_quiet && daemon.agent().ledger().format() < since::DAILY_USE {
         return Err(Failure::new(
             Exit::Conflict,
             "nothing is paused: upgrade all hosts, or leave out --quiet",
         ));
     }
+    Ok(())
+}
+
+pub(crate) async fn set_with(
+    daemon: &Daemon,
+    pause: Pause,
+    is_quiet: bool,
+) -> Result<Value, Failure> {
+    check_format(daemon, is_quiet)?;
     let now = daemon.now();
     daemon.agent().pause(now, pause.clone(), pause.lasts)?;
     if is_new_manual(&pause) {
@@ -144,6 +155,7 @@ pub(crate) async fn follow_package_manager(daemon: Arc<Daemon>) {
 pub(crate) fn resume(daemon: &Daemon) {
     let is_quiet = quiet_pause(&daemon.data).is_some();
     daemon.agent().set_quiet(is_quiet);
+    super::pause_holders::end_quiet_in_time(daemon);
     for source in [PauseSource::Manual, PauseSource::Apt] {
         let saved: Saved = saved_state::load(&daemon.data, &file(source));
         let Some((mut pause, began)) = saved else { continue };

@@ -4,11 +4,13 @@
 //! - `healing` has the parts of `hearten repair` that need no person, and `step_error` the ways in which it fails.
 //! - `supervised_steps` outlive the agent, and `step_output` finds what they have printed.
 //! - `replacement_token` lets a new machine join in place of a host.
-//! - `local_pause` keeps the pauses of this host, and `local_starts` its starts without a quorum.
+//! - `local_pause` keeps the pauses of this host, and `pause_holders` who has asked for them.
+//! - `local_starts` keeps its starts without a quorum.
 
 mod healing;
 pub mod local_pause;
 pub(crate) mod local_starts;
+pub(crate) mod pause_holders;
 pub(crate) mod replacement_token;
 pub(crate) mod run_plugin;
 pub(crate) mod run_step;

@@ -9,6 +9,7 @@
 //! [`processes`], [`systemd_units`], [`filesystems`] and [`sockets`] collect the facts. `cached`
 //! stores them.
 
+pub(crate) mod ancestors;
 mod cached;
 pub mod filesystems;
 pub(crate) mod machine;

@@ -140,6 +140,15 @@ pub(crate) struct LaterPauseOptions {
 }
 
 #[derive(Debug, Clone, Default, Args)]
+pub(crate) struct LaterUnpauseOptions {
+    /// Also end the pauses that other scripts and people have started on this host.
+    #[arg(long, conflicts_with = "host")]
+    pub(crate) all: bool,
+    #[command(flatten)]
+    _other: OtherHost,
+}
+
+#[derive(Debug, Clone, Default, Args)]
 pub(crate) struct LaterCheckOptions {
     #[command(flatten)]
     pub(crate) one: OtherHost,

@@ -259,7 +259,7 @@ pub enum Command {
     #[command(args = later::declared::<later::LaterPauseOptions>())]
     Pause(PauseOptions),
     /// End the pause of a host early.
-    #[command(args = later::declared::<later::OtherHost>())]
+    #[command(args = later::declared::<later::LaterUnpauseOptions>())]
     Unpause,
     /// Stop all repairs in the mesh. A running step continues until its time limit.
     Freeze {

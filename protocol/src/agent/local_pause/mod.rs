@@ -1,5 +1,6 @@
 //! The pauses of this host. They hold its own steps at once, and all others when the log has them.
 
+pub(crate) mod holders;
 pub(crate) mod state;
 
 use super::{Agent, Output, PendingFact, context::AgentContext};
