@@ -139,6 +139,12 @@ pub fn waiting(
             "no-notifier",
             "no runbook covers this problem, and there is no notifier to report it".to_owned(),
         ),
+        Some(refusal @ Refusal::Paused { until, .. }) if until <= at => Some(Waiting {
+            code: refusal.word(),
+            text: "the pause has ended, and its services get a moment to start".to_owned(),
+            until: ends_at(&refusal),
+            rule: Some(refusal),
+        }),
         Some(refusal) => Some(Waiting {
             code: refusal.word(),
             text: format!(

@@ -42,6 +42,19 @@ fn read(driver: &Driver, subject: &str) -> Vec<String> {
     all.into_iter().map(|message| message.text).collect()
 }
 
+#[test]
+fn lack_of_memory_is_not_named_after_its_check() {
+    let check = "[[check]]\nname = 'ram'\nmemory = { fail = 95 }\nevery = '1s'\n";
+    let mut driver = Driver::newest(3, &format!("{check}{}", notifier("ops", "")));
+    for verdict in [Verdict::Pass, Verdict::Fail, Verdict::Pass] {
+        driver.host(2).verdict = verdict;
+        driver.pass(120_000);
+    }
+    let texts = read(&driver, "memory");
+    assert!(texts[0].starts_with("memory is running out on web-2"), "{texts:?}");
+    assert!(texts[1].starts_with("there is enough memory again on web-2"), "{texts:?}");
+}
+
 const CHECK: &str = "check \"web\"";
 
 #[test]

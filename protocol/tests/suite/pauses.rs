@@ -53,6 +53,22 @@ fn pause_holds_only_the_steps_of_its_host_until_it_expires() {
 }
 
 #[test]
+fn no_one_is_told_to_end_a_pause_that_has_ended() {
+    let mut mesh = Driver::newest(3, DOCUMENTS);
+    set(&mut mesh, 2, pause(600));
+    mesh.fails(2);
+    mesh.until("it is held", |mesh| mesh.ledger.open_incidents().any(|one| one.held.is_some()));
+    set(&mut mesh, 2, pause(0));
+    for _ in 0..10 {
+        mesh.pass(1_000);
+        let at = protocol::types::time::Timestamp::from_millis(mesh.now);
+        let mut open = mesh.ledger.open_incidents();
+        let why = open.find_map(|it| protocol::explain::waiting(&mesh.ledger, it, Some(id(1)), at));
+        assert!(why.as_ref().is_none_or(|it| !it.text.contains("unpause")), "{why:?}");
+    }
+}
+
+#[test]
 fn service_that_was_started_during_the_pause_is_not_restarted() {
     let mut mesh = Driver::newest(3, &DOCUMENTS.replace("every = \"1s\"", "every = \"1m\""));
     set(&mut mesh, 2, pause(600));

@@ -90,9 +90,7 @@ fn cause_of_recovery(incident: &Incident, at: Timestamp) -> String {
     if !incident.succeeded(last) {
         let output = last.report.as_ref().map_or("", |report| &report.output);
         return match last.outcome() {
-            _ if why_declined(output).is_some() => {
-                format!(", but not because of step \"{step}\", which did nothing")
-            }
+            _ if why_declined(output).is_some() => String::new(),
             Some(Outcome::Unknown) => format!("; the outcome of step \"{step}\" is unknown"),
             Some(_) | None => format!(", but not because of step \"{step}\", which had failed"),
         };

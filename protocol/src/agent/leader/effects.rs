@@ -65,10 +65,31 @@ impl AgentContext {
             return Some(format!("job \"{name}\" {state}"));
         }
         // A result such as "/var is 99 % full" says it best.
-        let Trigger::Check { check, summary, .. } = &incident.trigger else { return None };
+        let Trigger::Check { check, summary, verdict, .. } = &incident.trigger else { return None };
+        if *verdict == Verdict::Fail
+            && let Some(spec) = self.ledger.check_spec_for(incident.peer, check)
+            && matches!(spec.probe, ProbeSpec::Memory(_))
+        {
+            return Some("memory is running out".to_owned());
+        }
         let result = cause::redacted(incident, summary);
         let is_title = result.starts_with(&format!("{} ", check.item()?)) && fits(&result);
         (quotes && is_title).then_some(result)
+    }
+
+    /// `None` unless the memory or a disk was short, and its check passes now.
+    pub(super) fn end_of_shortage(&self, incident: &Incident) -> Option<String> {
+        let Trigger::Check { check, verdict: Verdict::Fail, .. } = &incident.trigger else {
+            return None;
+        };
+        let probe = &self.ledger.check_spec_for(incident.peer, check)?.probe;
+        let words = if let ProbeSpec::Memory(_) = probe {
+            "there is enough memory again".to_owned()
+        } else {
+            let path = check.item().filter(|it| fits(it) && matches!(probe, ProbeSpec::Disk(_)))?;
+            format!("{path} is fine again")
+        };
+        (self.view.check(incident.peer, check)?.verdict == Verdict::Pass).then_some(words)
     }
 
     /// An incident also ends if its job is paused, or its host is removed.

@@ -87,6 +87,10 @@ impl Message {
         Some(message)
     }
 
+    pub(super) fn rewrite(&mut self, change: impl Fn(&str) -> String) {
+        self.parts().into_iter().for_each(|(_, part)| *part = change(part));
+    }
+
     /// Writes the title and the text, with the templates of the notifier.
     pub(super) fn render(mut self, into: &mut Notification, notifier: &Notifier) {
         let (title, text) = (self.title.clone(), self.text(into.incident));

@@ -7,8 +7,9 @@ use crate::{
         template::{ALERT, Facts, JOB, LABEL, MESH_ID, PROBLEM, USUAL_TEXT, USUAL_TITLE},
     },
     ledger::incident::{Incident, Notice, NotificationKind, Subject},
-    types::internal::text_order::in_order,
+    types::internal::{clock_times::with_clock_times, text_order::in_order},
     types::{
+        health_report::TIME_ZONE,
         id::{IncidentId, Name},
         outcome::Outcome,
         time::{Timestamp, format_span},
@@ -39,6 +40,12 @@ pub(in crate::agent) struct Content {
 }
 
 impl AgentContext {
+    /// In the time zone of this host.
+    pub(super) fn with_clock_times(&self, text: &str, now: Timestamp) -> String {
+        let zone = self.view.report(self.info.id).and_then(|it| it.facts.get(TIME_ZONE));
+        with_clock_times(text, now, zone.map_or("UTC", String::as_str))
+    }
+
     /// Creates a notification that belongs to no incident, but to this host.
     pub(in crate::agent) fn message_without_incident(
         &self,
@@ -58,6 +65,7 @@ impl AgentContext {
     ) -> Option<Notification> {
         let mesh = self.ledger.mesh()?.name().clone();
         let Content { number, news, about, problem, title, text, explain } = content;
+        let [title, text] = [title, text].map(|it| self.with_clock_times(&it, at));
         let (host, seconds) = (self.info.name.to_string(), at.millis() / 1_000);
         let (verdict, state) = if news.is_call() { ("fail", "CRITICAL") } else { ("pass", "OK") };
         let mut facts: Facts = [

@@ -92,9 +92,10 @@ impl AgentContext {
             NotificationKind::Called | NotificationKind::Asked => {
                 self.effect_of(incident).or_else(|| self.other_effect_of(incident, quotes))
             }
-            NotificationKind::Resolved | NotificationKind::Repaired => {
-                self.recovery_of(incident).or_else(|| self.end_of_job_problem(incident))
-            }
+            NotificationKind::Resolved | NotificationKind::Repaired => self
+                .recovery_of(incident)
+                .or_else(|| self.end_of_job_problem(incident))
+                .or_else(|| self.end_of_shortage(incident)),
             NotificationKind::Recurring => {
                 self.service_of(incident).map(|(name, _)| format!("{name} fails again and again"))
             }
@@ -194,6 +195,7 @@ impl AgentContext {
             others: others.iter().map(other).collect(),
             job_addresses: incident.job_addresses().to_owned(),
         };
+        parts.rewrite(|text| self.with_clock_times(text, at));
         if quotes
             && notice.news.is_call()
             && let Some((_, cause)) = cause::of_failed_step(incident)

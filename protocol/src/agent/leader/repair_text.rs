@@ -151,7 +151,15 @@ impl AgentContext {
             }
         }
         let latest = tried.split_off(tried.len().saturating_sub(RAN_MAX));
-        if latest.is_empty() { String::new() } else { format!(" Tried: {}.", latest.join("; ")) }
+        let tried = latest.join("; ");
+        match (latest.is_empty(), why_left_alone(incident).filter(|_| quotes)) {
+            (true, None) => String::new(),
+            (true, Some(why)) => format!(" Hearten has left it alone, because {why}."),
+            (false, None) => format!(" Tried: {tried}."),
+            (false, Some(why)) => {
+                format!(" Tried: {tried}. Hearten has done no more, because {why}.")
+            }
+        }
     }
 
     /// The message begins with `cause`, so it is not repeated.
@@ -166,14 +174,8 @@ impl AgentContext {
         let step = incident.step(attempt.step).filter(|_| attempt.part == Part::Act)?;
         let output = attempt.report.as_ref().map_or("", |report| &report.output);
         let output = cause::redacted(incident, output);
-        if let Some(reason) = cause::why_declined(&output) {
-            // Why a start would not help says nothing about the undo.
-            if incident.asks_for_undo() && !step.is_undo() {
-                return None;
-            }
-            let reason =
-                if quotes { format!(", because {}", one_line(reason)) } else { String::new() };
-            return Some(format!("\"{}\" did nothing{reason}", step.name));
+        if cause::why_declined(&output).is_some() {
+            return None;
         }
         let lines = cause::lines(&output);
         let is_repeated = lines.is_some() && lines.as_deref() == cause;
@@ -194,6 +196,18 @@ impl AgentContext {
         let by = if is_elsewhere { format!(" on {worker}") } else { String::new() };
         Some(format!("\"{}\"{by} {ended}", step.name))
     }
+}
+
+/// The reason of the last step that has looked at the service, and has done nothing.
+fn why_left_alone(incident: &Incident) -> Option<String> {
+    let acts = incident.attempts.iter().rev().filter(|it| it.part == Part::Act);
+    // Why a start would not help says nothing about the undo.
+    let mut own = acts.filter(|it| {
+        !incident.asks_for_undo() || incident.step(it.step).is_some_and(|step| step.is_undo())
+    });
+    own.find_map(|it| {
+        cause::why_declined(&cause::redacted(incident, &it.report.as_ref()?.output)).map(one_line)
+    })
 }
 
 /// Why the last step, which asks for a start or a restart, was skipped.

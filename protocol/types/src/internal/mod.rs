@@ -1,5 +1,6 @@
 //! What only Hearten's own crates share. It can change in any release.
 
+pub mod clock_times;
 pub mod envelope;
 pub mod healing;
 pub mod numbered;
