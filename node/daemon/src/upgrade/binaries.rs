@@ -63,6 +63,7 @@ impl Binaries {
             HEXLOWER.encode(&digest(&file)?.0) == name,
             "this is not the binary that was signed"
         );
+        super::architecture::check(&file)?;
         fs::set_permissions(&file, Permissions::from_mode(0o755))?;
         durable_file::create_private_dir(&self.0.join(name))?;
         file.persist(self.path(name))?;
@@ -116,6 +117,7 @@ pub fn digest(path: &Path) -> Result<([u8; 32], u64)> {
 
 /// Asks a binary for its release. This also shows that it can run on this host.
 pub async fn release_of(path: &Path) -> Result<Release> {
+    super::architecture::check(path)?;
     let mut command = tokio::process::Command::new(std::path::absolute(path)?);
     command.args(["debug", "release"]).stdin(Stdio::null()).kill_on_drop(true);
     let shown = path.display();

@@ -9,6 +9,7 @@
 //! - `launcher` chooses the binary when the agent starts, and supervises a trial.
 //! - `service` carries out the requests in the agent.
 
+mod architecture;
 pub mod binaries;
 pub(crate) mod download;
 pub(crate) mod launcher;
