@@ -3,14 +3,14 @@
 pub use crate::{
     document::{internal::StandingApproval, spec::guard::Guard},
     record::{
-        internal::{AnyEntry, AnyRecord, Declined},
+        internal::{AnyEntry, AnyRecord, Declined, LogRequest, SignedLogRequest},
         local_start::LocalStart,
     },
     types::internal::{
         envelope::Envelope,
         healing::{Cure, EarlierOutages, LeftDown, RepairClaim, RepairKind},
         recurrence::Recurrence,
-        report::{CheckDetails, OutagePart, Server, SharedCause},
+        report::{ARCHITECTURE, CheckDetails, OutagePart, Server, SharedCause},
         risk::{RISKS_MAX, Risk, RiskId, RiskKind},
         service_status::ServiceStatus,
         shared_change::{EditId, Packages},

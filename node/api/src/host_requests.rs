@@ -1,7 +1,11 @@
-//! Further requests on the control socket. They are about this host, so no remote machine can send them.
+//! Further requests on the control socket. No remote machine can send them.
 
 use node_host::internal::UndoRequest;
-use protocol::{internal::PauseChange, record::pause::Pause};
+use protocol::{
+    history::Period,
+    internal::{PauseChange, SignedLogRequest},
+    record::pause::Pause,
+};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 
@@ -30,6 +34,12 @@ pub enum HostRequest {
     Risks,
     /// Starts or ends the pause of one caller, and leaves those of others alone.
     ChangePause(PauseChange),
+    /// What the page of a service shows.
+    Service { name: String, host: Option<String>, period: Period },
+    /// The last lines that a service of this host has logged. Root could read them anyway.
+    OwnLog { service: String },
+    /// The same for any host.
+    ReadLog(SignedLogRequest),
 }
 
 impl HostRequest {
@@ -39,6 +49,7 @@ impl HostRequest {
             Self::PauseQuietly(_) | Self::ChangePause(_) | Self::PreviewUndo(_) | Self::Risks => {
                 CAUSE_WITHIN
             }
+            Self::Service { .. } | Self::OwnLog { .. } | Self::ReadLog(_) => CAUSE_WITHIN,
             Self::Undo { .. } => UNDO_WITHIN,
             Self::Settle { timeout, .. } => timeout.saturating_add(CAUSE_WITHIN),
         }
@@ -57,13 +68,6 @@ pub enum TurnView {
         packages: Vec<String>,
         sentences: Vec<String>,
     },
-}
-
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ChangedPause {
-    pub logged: bool,
-    /// What holds the repairs now. It may be the pause of someone else.
-    pub in_effect: Option<Pause>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

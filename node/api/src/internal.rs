@@ -4,6 +4,12 @@
 
 pub use crate::views::coverage::{CoverageRow, add_surveys};
 pub use crate::views::risks::{RiskRow, RisksView};
+pub use crate::views::service::{
+    ChosenService, LinkedService, LogEnd, ServiceAnswers, ServiceView,
+};
+pub use crate::views::service_names::{
+    checks_of, is_folded, is_name_of, main_checks, service_of, short_name,
+};
 pub use crate::views::standing_approvals::{ApprovalSubject, StandingApprovalRow};
 
 use crate::peer_messages::{PeerRequest, PeerResponse};
@@ -12,13 +18,15 @@ use node_host::{
         Diagnosis,
         comparison::{Digests, LineDigest},
     },
+    internal::ServiceDescription,
     survey::Survey,
 };
 use protocol::{
     agent::leader::update_turns::{Turn, TurnRequest},
     document::template::Facts,
-    internal::{AnyEntry, Envelope},
+    internal::{AnyEntry, Envelope, SignedLogRequest},
     ledger::incident::NotificationKind,
+    record::pause::Pause,
     types::{
         format::Format,
         id::{Name, PeerId},
@@ -50,6 +58,28 @@ pub enum NewRequest {
     Compare(CompareRequest),
     /// Asks the leader whether an automatic update may begin, or says how it has ended.
     TakeTurn(TurnRequest),
+    /// Asks for what the page of a service shows.
+    Describe(DescribeRequest),
+    /// Asks for the last lines that a service has logged.
+    ReadLog(ReadLogRequest),
+}
+
+numbered! {
+    pub struct DescribeRequest {
+        1 => service: String, since since::SERVICE_PAGES;
+    }
+}
+
+numbered! {
+    pub struct ReadLogRequest {
+        1 => signed: Option<SignedLogRequest>, since since::SERVICE_PAGES;
+    }
+}
+
+numbered! {
+    pub struct ReadLogResponse {
+        1 => logs: Vec<LogEnd>, since since::SERVICE_PAGES;
+    }
 }
 
 numbered! {
@@ -151,6 +181,16 @@ pub enum NewResponse {
     Diagnose(Diagnosis),
     Compare(CompareResponse),
     Turn(Turn),
+    Describe(Box<ServiceDescription>),
+    ReadLog(ReadLogResponse),
+}
+
+/// The answer to a change of a pause on the control socket.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ChangedPause {
+    pub logged: bool,
+    /// What holds the repairs now. It may be the pause of someone else.
+    pub in_effect: Option<Pause>,
 }
 
 /// Refuses a new request that some host of a mesh with this format could not read.
@@ -168,7 +208,9 @@ pub fn check_format(request: &AnyRequest, format: Format) -> Result<(), Refusal>
             | NewRequest::Diagnose(_)
             | NewRequest::Inviting(_)
             | NewRequest::Compare(_)
-            | NewRequest::TakeTurn(_),
+            | NewRequest::TakeTurn(_)
+            | NewRequest::Describe(_)
+            | NewRequest::ReadLog(_),
         ) => Ok(()),
     }
 }

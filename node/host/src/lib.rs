@@ -44,6 +44,8 @@ pub mod internal {
         changes::{
             contract::{check_undo, record_useless_undo},
             coverage::{expected_coverage, recorded_coverage},
+            description::{ServiceDescription, describe_service, logs_of_service},
+            folder::risks_of_folder,
             internal::{blamed_by_client, save_explanations, unloaded_edit},
             leftovers::move_aside,
             local_undo::{keep_versions_as, plan_local_undo, record_now},

@@ -19,6 +19,8 @@ pub(crate) mod commit_batcher;
 pub(crate) mod error;
 pub(crate) mod guard;
 pub mod integrations;
+#[doc(hidden)]
+pub mod internal;
 pub mod known_alerts;
 pub(crate) mod listener;
 pub(crate) mod local_user;

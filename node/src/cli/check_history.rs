@@ -23,7 +23,7 @@ use protocol::{
 const COLUMNS_MAX: u64 = 61;
 const ROWS: u32 = 6;
 const MARGIN: usize = 8;
-const EIGHTHS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
+pub(super) const EIGHTHS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
 
 pub(super) fn show(
     session: &Session,
@@ -42,9 +42,9 @@ pub(super) fn show(
 
 /// Puts several slots into one column.
 #[derive(Clone, Copy)]
-struct Columns {
-    period: Period,
-    now: Timestamp,
+pub(super) struct Columns {
+    pub(super) period: Period,
+    pub(super) now: Timestamp,
 }
 
 impl Columns {
@@ -52,15 +52,15 @@ impl Columns {
         self.period.slots().div_ceil(COLUMNS_MAX)
     }
 
-    fn count(self) -> usize {
+    pub(super) fn count(self) -> usize {
         usize::try_from(self.period.slots().div_ceil(self.slots_each())).unwrap_or_default()
     }
 
-    fn of_time(self, at: Timestamp) -> Option<usize> {
+    pub(super) fn of_time(self, at: Timestamp) -> Option<usize> {
         usize::try_from(u64::from(self.period.place(at, self.now)?) / self.slots_each()).ok()
     }
 
-    fn group<T: Copy>(self, slots: &[Slot<T>]) -> Vec<Vec<T>> {
+    pub(super) fn group<T: Copy>(self, slots: &[Slot<T>]) -> Vec<Vec<T>> {
         let mut columns = vec![Vec::new(); self.count()];
         for (column, slot) in slots.iter().filter_map(|slot| Some((self.of_time(slot.at)?, slot))) {
             columns[column].push(slot.value);
@@ -68,13 +68,25 @@ impl Columns {
         columns
     }
 
-    fn axis(self) -> String {
+    pub(super) fn draw_verdicts(self, text: &mut Text, verdicts: &[Slot<Times>]) {
+        for column in self.group(verdicts) {
+            match column.into_iter().sum::<Times>().worst() {
+                None => text.push_str("·"),
+                Some(Verdict::Pass) => text.push_str("▁"),
+                Some(Verdict::Unknown) => text.push_colored(Color::Yellow, "?"),
+                Some(Verdict::Warn) => text.push_colored(Color::Yellow, "▄"),
+                Some(Verdict::Fail) => text.push_colored(Color::Red, "█"),
+            }
+        }
+    }
+
+    pub(super) fn axis(self, margin: usize) -> String {
         let start = format!(
             "{}{} ago",
             if self.period == Period::Hour { "1 " } else { "" },
             self.period.in_words()
         );
-        format!("{:MARGIN$} {start}{:>width$}\n", "", "now", width = self.count() - start.len())
+        format!("{:margin$} {start}{:>width$}\n", "", "now", width = self.count() - start.len())
     }
 }
 
@@ -104,15 +116,7 @@ fn draw(view: &CheckHistoryView, columns: Columns) -> Text {
                 format!("{name:MARGIN$}")
             };
             text.push_str(&format!("{before} "));
-            for column in columns.group(&result.verdicts) {
-                match column.into_iter().sum::<Times>().worst() {
-                    None => text.push_str("·"),
-                    Some(Verdict::Pass) => text.push_str("▁"),
-                    Some(Verdict::Unknown) => text.push_colored(Color::Yellow, "?"),
-                    Some(Verdict::Warn) => text.push_colored(Color::Yellow, "▄"),
-                    Some(Verdict::Fail) => text.push_colored(Color::Red, "█"),
-                }
-            }
+            columns.draw_verdicts(&mut text, &result.verdicts);
             text.push_str(&format!(
                 " {:>8}\n",
                 percent(result.verdicts.iter().map(|slot| slot.value).sum())
@@ -121,7 +125,7 @@ fn draw(view: &CheckHistoryView, columns: Columns) -> Text {
     }
     text.push_str(&format!(
         "{}{:MARGIN$} ▁ pass  ▄ warn  █ fail  ? unknown  · no data\n",
-        columns.axis(),
+        columns.axis(MARGIN),
         ""
     ));
     if view.more_hosts > 0 {
@@ -214,7 +218,7 @@ fn chart(title: &str, metric: &MetricExcerpt, repairs: &[usize], columns: Column
     if let Some((low, high)) = metric.samples.last().and_then(|slot| slot.value.usual) {
         text += &format!("{:MARGIN$} ░ learned range, now {} to {}\n", "", short(low), short(high));
     }
-    text + &columns.axis()
+    text + &columns.axis(MARGIN)
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use super::{
 };
 use node_api::{
     Exit, Failure, Query,
+    internal::is_name_of,
     views::{PeerView, full_status::FullStatus},
 };
 use protocol::{
@@ -99,13 +100,6 @@ fn key_is_elsewhere(name: &str, host: &str, undo: bool, propose: bool) -> Failur
         "there is no operator's key here: it is usually on the host that founded the mesh, so run this there:\n  hearten ignore {name} --host {host}{undo}{propose}"
     );
     Failure::new(Exit::NotAllowed, message)
-}
-
-/// A unit may lack its type, and a site its scheme.
-pub(super) fn is_name_of(typed: &str, full: &str) -> bool {
-    let (typed, full) = (typed.trim_end_matches('/'), full.trim_end_matches('/'));
-    [Some(full), full.strip_suffix(".service"), full.split_once("://").map(|it| it.1)]
-        .contains(&Some(typed))
 }
 
 fn labels_for(labels: &Labels, names: &BTreeSet<&str>, undo: bool) -> Vec<LabelChange> {

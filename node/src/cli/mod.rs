@@ -75,6 +75,7 @@ mod rollout;
 mod runbooks;
 mod secrets;
 mod service;
+mod service_status;
 mod session;
 mod settling;
 mod setup;
@@ -95,7 +96,7 @@ mod voters;
 mod watch;
 mod waves;
 
-pub(crate) use format::{data as print, table::wrapped};
+pub(crate) use format::{age::with_local_times, data as print, table::wrapped};
 
 use arguments::{
     AgentlessCommand, AlertCommand, CheckCommand, Cli, Command, DebugCommand, DocumentCommand,

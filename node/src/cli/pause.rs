@@ -10,7 +10,8 @@ use super::{
 };
 use node_api::{
     Exit, Failure, Query, Request, client,
-    host_requests::{ChangedPause, HostRequest},
+    host_requests::HostRequest,
+    internal::ChangedPause,
     views::{MeshView, PausedView, PeerView, envelope::read},
 };
 use node_daemon::{internal::change_saved_pause, local_pause};

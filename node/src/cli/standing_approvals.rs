@@ -11,13 +11,12 @@ use super::{
         self,
         table::{self, cells},
     },
-    host_changes,
-    ignore::is_name_of,
-    operator_commands,
+    host_changes, operator_commands,
     session::{Session, needs_host},
 };
 use node_api::{
     Exit, Failure, Query,
+    internal::is_name_of,
     internal::{ApprovalSubject, StandingApprovalRow},
     views::{PeerRow, SCHEMA, full_status::FullStatus},
 };

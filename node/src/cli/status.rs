@@ -11,14 +11,20 @@ use super::{
 };
 use node_api::{
     Exit, Failure, Query,
+    internal::is_folded,
     views::{
         MaintenanceRow, StatusView, envelope::read, full_status::FullStatus, services::ServiceRow,
         small_mesh,
     },
 };
 use protocol::text::counted;
+use std::io::IsTerminal;
 
-const SERVICES_MAX: usize = 10;
+/// So many services are listed even if that makes the terminal scroll.
+const SERVICES_MIN: usize = 10;
+
+/// The heading and the end of the table, the empty lines around it, and the next prompt.
+pub(super) const LINES_AROUND: usize = 5;
 
 /// The exit code is 0 if the leader has a quorum, and 6 if not. With `--check`, it is the exit code
 /// of a monitoring plugin.
@@ -26,8 +32,17 @@ pub(super) fn status(session: &Session, options: &StatusOptions) -> Result<u8, F
     if options.check {
         return check(session);
     }
-    if let LaterStatusOptions { wait: Some(lasts), timeout, except } = session.later.options() {
-        return super::settling::wait(session, (lasts, timeout), &except, options.shown);
+    let later: LaterStatusOptions = session.later.options();
+    if let Some(lasts) = later.wait {
+        return super::settling::wait(
+            session,
+            (lasts, later.timeout),
+            &later.except,
+            options.shown,
+        );
+    } else if let Some(name) = &later.service {
+        super::service_status::show(session, name, &later, options.shown)?;
+        return Ok(Exit::Done.code());
     }
     let answer = session.ask(Query::Status)?;
     let full: FullStatus = read(&answer)?;
@@ -38,25 +53,40 @@ pub(super) fn status(session: &Session, options: &StatusOptions) -> Result<u8, F
             .iter()
             .map(|note| table::wrapped(note, "", "  "))
             .collect();
-        let mut text = summary(status, full.services());
-        text.push_str(&format!("{notes}\n{}", hosts::narrow_table(&status.hosts)));
+        let rest = format!("{}{notes}\n{}", settings(status), hosts::narrow_table(&status.hosts));
+        let headline = table::wrapped(&status.headline(), "", "  ");
+        let used = headline.lines().count() + rest.lines().count() + LINES_AROUND;
+        let room = terminal_height().map(|it| it.saturating_sub(used).max(SERVICES_MIN));
+        let (mut text, services) = (format::Text::default(), services_table(full.services(), room));
+        text.push_colored(color(status), &headline);
+        text.push_str(&format!("{}{services}{rest}", if services.is_empty() { "" } else { "\n" }));
         text
     })?;
     Ok(if status.quorum { Exit::Done } else { Exit::Unavailable }.code())
 }
 
-/// The first `max` services and an empty line, or nothing. The agent sends problems first.
-pub(super) fn services_table(services: &[ServiceRow], max: usize) -> String {
+fn terminal_height() -> Option<usize> {
+    let size = std::io::stdout().is_terminal().then(crossterm::terminal::size)?;
+    size.ok().map(|(_, rows)| usize::from(rows)).filter(|rows| *rows > 0)
+}
+
+/// The services that fit, and an empty line. The agent sends problems first, and the parts of the system last.
+pub(super) fn services_table(services: &[ServiceRow], room: Option<usize>) -> String {
     if services.is_empty() {
         return String::new();
     }
-    let (shown, rest) = services.split_at(services.len().min(max));
+    let own = services.iter().filter(|one| !is_folded(one)).count().max(1);
+    let room = room.filter(|room| *room < services.len());
+    let (shown, rest) = services.split_at(room.map_or(services.len(), |room| room.min(own)));
     let rows = shown.iter().map(|one| cells!(service = one.name, state = states(one)));
     let more = match (rest.len(), rest.iter().filter(|one| one.is_down()).count()) {
         (0, _) => String::new(),
-        (count, 0) => format!("and {count} more: `hearten status --json`\n"),
+        (count, _) if rest.iter().all(is_folded) => {
+            format!("and {}, all healthy\n", counted(count, "system service"))
+        }
+        (count, 0) => format!("and {count} more: `hearten status | less`\n"),
         (count, down) => {
-            format!("and {count} more, {down} with problems: `hearten status --json`\n")
+            format!("and {count} more, {down} with problems: `hearten status | less`\n")
         }
     };
     format!("{}{more}\n", table::of(rows, ""))
@@ -71,19 +101,18 @@ fn states(service: &ServiceRow) -> String {
     })
 }
 
-/// The headline, the services, whether a notifier is missing, the limits, and maintenance.
-fn summary(status: &StatusView, services: &[ServiceRow]) -> format::Text {
-    let color = match status.plugin_code() {
+fn color(status: &StatusView) -> Color {
+    match status.plugin_code() {
         0 => Color::Green,
         1 => Color::Yellow,
         _ => Color::Red,
-    };
-    let wrapped = |line: &str| table::wrapped(line, "", "  ");
-    let mut text = format::Text::default();
-    text.push_colored(color, &wrapped(&status.headline()));
-    if !services.is_empty() {
-        text.push_str(&format!("\n{}", services_table(services, SERVICES_MAX)));
     }
+}
+
+/// Whether a notifier is missing, the limits, and maintenance.
+fn settings(status: &StatusView) -> String {
+    let wrapped = |line: &str| table::wrapped(line, "", "  ");
+    let mut text = String::new();
     if let Some(problem) = &status.notifier_problem {
         text.push_str(&wrapped(problem));
     }
@@ -139,10 +168,28 @@ mod tests {
                         "since": "2026-11-21T02:00:00Z" }],
         }))
         .unwrap();
-        let shown = services_table(&[shop.clone(), shop], 1);
+        let shown = services_table(&[shop.clone(), shop], Some(1));
         let start = "SERVICE  STATE\nshop     stopped on web-1\nand 1 more, 1 with problems";
         assert!(shown.starts_with(start), "{shown}");
-        assert_eq!(services_table(&[], 1), "");
+        assert_eq!(services_table(&[], Some(1)), "");
+    }
+
+    #[test]
+    fn system_services_are_folded_only_if_the_room_is_short() {
+        let row = |name: &str| -> ServiceRow {
+            serde_json::from_value(serde_json::json!({
+                "name": name, "is_site": false, "is_system": name != "shop", "states": { "serving": 1 },
+                "hosts": [{ "host": "web-1", "check": name, "state": "serving", "verdict": "pass",
+                            "since": "2026-11-21T02:00:00Z" }],
+            }))
+            .unwrap()
+        };
+        let all = ["shop", "cron", "ssh"].map(row);
+        assert!(
+            services_table(&all, Some(2))
+                .ends_with("web-1\nand 2 system services, all healthy\n\n")
+        );
+        assert!([None, Some(3)].iter().all(|room| services_table(&all, *room).contains("ssh")));
     }
 
     #[test]

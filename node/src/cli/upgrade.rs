@@ -11,7 +11,7 @@ use anyhow::{Context, Result, bail};
 use data_encoding::HEXLOWER;
 use node_api::{
     Exit, Failure, Query,
-    views::{PeerRow, PeerState, Role, StatusView},
+    views::{PeerRow, PeerState, Role, full_status::FullStatus},
 };
 use node_daemon::upgrade::binaries::{Binaries, digest, release_of};
 use node_setup::release::Release;
@@ -27,7 +27,7 @@ use protocol::{
         operators::{self, Scope},
     },
 };
-use std::{cmp::Reverse, path::Path};
+use std::{cmp::Reverse, collections::BTreeSet, path::Path};
 
 /// How many hosts that are listed as down are asked. Each group without an answer takes two seconds.
 const ASKED_MAX: usize = 4 * waves::AT_ONCE_MIN;
@@ -36,10 +36,14 @@ pub(super) fn upgrade(session: &Session, options: UpgradeOptions) -> Result<()> 
     let UpgradeOptions { binary: path, watch, timeout, key } = options;
     let operator = session.operator(key)?;
     operator.check_role(operators::Role::Admin, &Scope::MESH)?;
-    let status: StatusView = session.ask_for(Query::Status)?;
+    let FullStatus { mesh: status, mut architectures, .. } = session.ask_for(Query::Status)?;
     let binary = describe(&path, Format(status.format))?;
-    let (hosts, stopped) =
+    let (mut hosts, mut stopped) =
         order(&status.hosts, &status.own, |host| state_of(session, Some(host)).is_ok())?;
+    architectures.remove(std::env::consts::ARCH);
+    let foreign = BTreeSet::from_iter(architectures.values().flatten().map(String::as_str));
+    hosts.retain(|host| !foreign.contains(host.name.as_str()));
+    stopped.retain(|name| !foreign.contains(name));
     let approval = approval(session, &operator, &binary)?;
 
     let (binaries, name) = (Binaries::of(session.data()), HEXLOWER.encode(&binary.sha256));
@@ -64,14 +68,24 @@ pub(super) fn upgrade(session: &Session, options: UpgradeOptions) -> Result<()> 
             format!("those that {why} ({})", summary::names(names).join(", "))
         }));
     let version = binary.version;
+    let all = match foreign.is_empty() {
+        true => "all hosts".to_owned(),
+        false => format!("all hosts with {}", std::env::consts::ARCH),
+    };
     format::message(&if exceptions.is_empty() {
-        format!("all hosts run version {version}")
+        format!("{all} run version {version}")
     } else {
         format!(
-            "all hosts run version {version}, except {}: run this command again when they are healthy",
+            "{all} run version {version}, except {}: run this command again when they are healthy",
             exceptions.join(" and ")
         )
     });
+    for (kind, names) in &architectures {
+        format::message(&format::table::one_line(&format!(
+            "the hosts with {kind} are unchanged ({}): run this command on one of them, with the binary for {kind}",
+            summary::names(names).join(", ")
+        )));
+    }
     Ok(())
 }
 
@@ -158,7 +172,7 @@ fn approval(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use node_api::views::test_fixtures::Sample;
+    use node_api::views::{StatusView, test_fixtures::Sample};
 
     #[test]
     fn host_that_is_listed_as_down_is_skipped_only_if_it_does_not_answer() {

@@ -3,10 +3,9 @@
 use super::{
     arguments::later_commands::{UnwatchOptions, WatchOptions},
     discover, documents, format,
-    ignore::is_name_of,
     session::Session,
 };
-use node_api::{Exit, Failure, Query, views::full_status::FullStatus};
+use node_api::{Exit, Failure, Query, internal::is_name_of, views::full_status::FullStatus};
 use node_recipes::{internal::text_for_format, watch};
 use protocol::document::{
     Document,
@@ -110,7 +109,7 @@ pub(super) fn end(
     documents::apply_sources(session, operator, sources, Vec::new(), change)?;
     for (key, one) in removed.iter().filter(|(_, one)| !is_watched(one)) {
         format::message(&format!(
-            "also delete {key} from {}, or the next `hearten apply` brings it back",
+            "also delete {key} from your files (it was first applied from {}), or the next `hearten apply` brings it back",
             one.file
         ));
     }

@@ -1,14 +1,18 @@
-//! The scene in which an edit breaks a service, and is found and undone.
+//! The scenes about changes: one is found before it does harm, and one breaks a service and is undone.
 
 use super::{cluster::Stage, narrator::Narrator};
 use anyhow::{Context, ensure};
-use node_host::changes::WatchedFolder;
+use node_host::{changes::WatchedFolder, internal::risks_of_folder};
 use std::{
     fs,
     net::TcpStream,
     path::Path,
     process::{Child, Command, Stdio},
+    time::Duration,
 };
+
+/// The times of files come from a coarse clock, and a change must be later than the start.
+const CLOCK_OF_FILES: Duration = Duration::from_millis(100);
 
 pub(super) fn tell(stage: &Stage, teller: &Narrator) -> anyhow::Result<()> {
     teller.line("\nAn edit breaks a service, so no restart can help.")?;
@@ -23,8 +27,7 @@ pub(super) fn tell(stage: &Stage, teller: &Narrator) -> anyhow::Result<()> {
     serve(stage, &file)?;
     teller.say("the shop answers, and its settings are recorded")?;
 
-    // The times of files come from a coarse clock, and the edit must be later than the start.
-    std::thread::sleep(std::time::Duration::from_millis(100));
+    std::thread::sleep(CLOCK_OF_FILES);
     fs::write(&file, good.replace(':', "."))?;
     teller.say("someone edits shop.conf, and restarts the shop")?;
     let errors = start(stage, &file)?.wait_with_output()?.stderr;
@@ -42,7 +45,25 @@ pub(super) fn tell(stage: &Stage, teller: &Narrator) -> anyhow::Result<()> {
     teller.say("the file is restored, the edit is kept, and the shop answers again")
 }
 
-/// The same on three hosts.
+pub(super) fn tell_of_risk(stage: &Stage, teller: &Narrator) -> anyhow::Result<()> {
+    teller.line("\nA change does no harm today, but would after a reboot.")?;
+    let home = stage.folder().canonicalize()?.join("mailer");
+    let file = home.join("etc/mailer.conf");
+    fs::create_dir_all(home.join("etc"))?;
+    fs::write(&file, "relay 127.0.0.1\n")?;
+    let mut watched = WatchedFolder::open(&home, &home.join("etc").to_string_lossy());
+    std::thread::sleep(CLOCK_OF_FILES);
+    fs::remove_file(&file)?;
+    teller.say("someone tidies up, and deletes mailer.conf; the mailer has read it already")?;
+    let risks =
+        risks_of_folder(&mut watched, "mailer", &format!("mailer --config {}", file.display()));
+    let risk = risks.first().context("the risk was found")?;
+    teller.indented("risk:", &format!("{}: {}", risk.effect, risk.cause))?;
+    teller.indented("try:", &risk.command)?;
+    teller.say("such a warning has the lowest priority, so it wakes no one")
+}
+
+/// The undo on three hosts.
 pub(super) fn tell_of_rollout(teller: &Narrator) -> anyhow::Result<()> {
     teller.line("\nA deploy brings such an edit to three hosts.")?;
     teller.say("the simulator plays this with the agent's own decisions, in virtual time")?;

@@ -1,5 +1,5 @@
-//! The script of the demo: a service is repaired, an edit is undone, a neighbor restarts a dead agent,
-//! and a repair survives the death of the leader.
+//! The script of the demo: a service is repaired, an edit is undone, a risk is foreseen, a neighbor restarts a dead
+//! agent, and a repair survives the death of the leader.
 
 use super::{bad_edit, cluster::Stage, documents, narrator::Narrator};
 use anyhow::{Context, ensure};
@@ -16,6 +16,7 @@ pub(super) fn tell(stage: &mut Stage, teller: &Narrator) -> anyhow::Result<()> {
     heal_a_service(stage, teller)?;
     bad_edit::tell(stage, teller)?;
     bad_edit::tell_of_rollout(teller)?;
+    bad_edit::tell_of_risk(stage, teller)?;
     help_a_neighbor(stage, teller)?;
     outlive_the_leader(stage, teller)?;
     teller.line("\nThe incident log:\n")?;
@@ -176,12 +177,14 @@ fn resolved(
 fn tell_incident(teller: &Narrator, incident: &IncidentView, began: Instant) -> anyhow::Result<()> {
     let id = incident.row.id;
     let mut before: Option<Timestamp> = None;
-    for TimelineRow { at, by, text, .. } in &incident.timeline {
+    // The next line says what a step has done.
+    for TimelineRow { at, text, .. } in incident.timeline.iter().filter(|it| it.event != "assigned")
+    {
         let after = before
             .replace(*at)
             .map(|before| format!("+{} ms", at.since(before).as_millis()))
             .unwrap_or_default();
-        teller.indented(&after, &format!("{by}: {text}"))?;
+        teller.indented(&after, &crate::cli::with_local_times(text))?;
     }
     let took = began.elapsed().as_secs_f64();
     teller.say(&format!("{id} is resolved, {took:.1} s after it began"))

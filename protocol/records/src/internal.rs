@@ -2,6 +2,7 @@
 
 pub use crate::{
     declined::{AT_FAILURE, Declined},
+    log_request::{LogRequest, SignedLogRequest},
     updates::{HoldReview, HoldStage, TRIALS_MAX, Trial, Trials, Unloaded, UpdateProgress},
 };
 

@@ -11,6 +11,7 @@ pub mod evidence_request;
 pub mod internal;
 #[doc(hidden)]
 pub mod local_start;
+mod log_request;
 pub mod operator_command;
 pub mod pause;
 pub mod proposal;

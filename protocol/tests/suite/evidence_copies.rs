@@ -3,6 +3,8 @@
 use crate::common::{Mesh, at, id, info, key, name, operator};
 use protocol::{
     agent::evidence_replicas::keepers,
+    document::signatures::sign_bytes,
+    internal::{LogRequest, SignedLogRequest},
     ledger::{
         Ledger,
         incident::{CANDIDATES_MAX, Incident},
@@ -77,7 +79,7 @@ fn evidence_with_too_many_copies_is_refused() {
 }
 
 #[test]
-fn viewer_reads_evidence_only_within_its_scope() {
+fn viewer_reads_evidence_and_logs_only_within_its_scope() {
     let mut chain = Mesh::of(1).ledger.mesh().expect("it is founded").trust.clone();
     let (inside, outside) = (Scope(info(1).labels), Scope(info(2).labels));
     let viewer = Operator {
@@ -92,4 +94,24 @@ fn viewer_reads_evidence_only_within_its_scope() {
     let request = EvidenceRequest { mesh, incident, reader, expires: at(9) }.sign(&key(7));
     assert_eq!(request.verify(&chain, reader, &inside, at(9)), Ok(()));
     assert_eq!(request.verify(&chain, reader, &outside, at(9)), Err(AccessDenied::OutOfScope));
+
+    let request =
+        LogRequest { mesh, host: id(2), service: "shop".to_owned(), reader, expires: at(9) };
+    let signed = |key| SignedLogRequest {
+        signature: sign_bytes(&key, &request.signed_bytes()),
+        request: request.clone(),
+    };
+    let (by_viewer, mut forged) = (signed(key(7)), signed(key(7)));
+    "sshd".clone_into(&mut forged.request.service);
+    assert_eq!(by_viewer.verify(&chain, (id(2), &inside), reader, at(9)), Ok(()));
+    for (request, host, reader, now) in [
+        (&by_viewer, (id(2), &outside), reader, 9),
+        (&by_viewer, (id(3), &inside), reader, 9),
+        (&by_viewer, (id(2), &inside), id(3), 9),
+        (&by_viewer, (id(2), &inside), reader, 10),
+        (&signed(key(8)), (id(2), &inside), reader, 9),
+        (&forged, (id(2), &inside), reader, 9),
+    ] {
+        assert!(request.verify(&chain, host, reader, at(now)).is_err(), "{host:?} {reader} {now}");
+    }
 }

@@ -75,6 +75,7 @@ pub mod internal {
             Search,
             leads::Leads,
             lines::{LogText, LogTimes},
+            links::Links,
             restart::{Causes, Conditions, Lookups, RestartFindings, TargetKind},
             routes::{Backend, ServerKind, SiteRoute},
             trail::Dependency,

@@ -1,5 +1,6 @@
 """Drives Chromium through WebDriver, in the network of the fleet."""
 
+import base64
 import json
 import subprocess
 import urllib.request
@@ -47,3 +48,12 @@ class Browser:
     def press(self, selector):
         script = f"const button = document.readyState == 'complete' && document.querySelector('{selector}'); if (button) button.click(); return !!button"
         wait_for(selector, lambda: self.run(script))
+
+    def resize(self, width, height):
+        """Returns the height of the page."""
+        size = {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False}
+        self.call("/goog/cdp/execute", {"cmd": "Emulation.setDeviceMetricsOverride", "params": size})
+        return self.run("return Math.ceil(document.body.getBoundingClientRect().height)")
+
+    def picture(self):
+        return base64.b64decode(self.call("/goog/cdp/execute", {"cmd": "Page.captureScreenshot", "params": {}})["data"])

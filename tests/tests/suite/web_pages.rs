@@ -37,6 +37,7 @@ fn pages_are_accessible_and_follow_the_mesh() -> Result<()> {
     visit(&format!("/incidents/{waiting}"), ATTACK, "incident-approval")?;
     visit("/hosts?q=role%3D", "web-2", "hosts")?;
     visit("/hosts/db-1", ATTACK, "host")?;
+    visit("/services?name=shop", "No host watches", "unknown-service")?;
     visit("/runbooks", "2 of 2", "runbooks")?;
     visit("/runbooks/restart-web?host=web-2", "No rule holds back", "runbook")?;
     visit("/jobs", ATTACK, "jobs")?;

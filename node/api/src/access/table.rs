@@ -63,6 +63,8 @@ impl Listed for AnyRequest {
             Self::New(NewRequest::Inviting(_)) => ("Inviting", Member),
             Self::New(NewRequest::Compare(_)) => ("Compare", Member),
             Self::New(NewRequest::TakeTurn(_)) => ("TakeTurn", Member),
+            Self::New(NewRequest::Describe(_)) => ("Describe", Member),
+            Self::New(NewRequest::ReadLog(_)) => ("ReadLog", Member),
         };
         Call { interface: Interface::Peer, name, who }
     }
@@ -86,8 +88,9 @@ calls! {
             Operator(Admin) => ChangeTrust ChangeOperators Recover,
         }
         Control: HostRequest {
-            Group => OwnHolds Settle,
-            Owner => UpdateTurn PauseQuietly PreviewUndo Undo Risks ChangePause,
+            Group => OwnHolds Settle Service,
+            Owner => UpdateTurn PauseQuietly PreviewUndo Undo Risks ChangePause OwnLog,
+            Operator(Viewer) => ReadLog,
         }
         Order: Action {
             Operator(Approver) => Freeze Unfreeze Close Approve ApproveRequest Deny Acknowledge
@@ -108,7 +111,7 @@ calls! {
         }
     ]
     NewPeer {
-        Member => Connect Survey Diagnose Inviting Compare TakeTurn,
+        Member => Connect Survey Diagnose Inviting Compare TakeTurn Describe ReadLog,
         Voter => Deliver,
     }
     Remote {
@@ -121,7 +124,8 @@ calls! {
         Operator(Author) => Apply Discover,
         Operator(Admin) => ChangeTrust ChangeOperators Invite InviteEverywhere,
         NoOne => Leave RepairAudit Ledger RecoverySurvey Recover Upgrade PauseHost RunCheck
-            OwnHolds Settle UpdateTurn PauseQuietly PreviewUndo Undo Risks ChangePause,
+            OwnHolds Settle UpdateTurn PauseQuietly PreviewUndo Undo Risks ChangePause Service OwnLog
+            ReadLog,
     }
     Http {
         Anyone => "GET /" "GET /ping" "GET /livez" "GET /readyz" "GET /style.css" "GET /live.js"
@@ -135,7 +139,7 @@ calls! {
         SenderWithKey => "ANY /ping/{token}/{name}" "POST /" "POST /http" "POST /vote"
             "GET /heartbeats" "DELETE /heartbeats" "GET /history",
         Reader => "GET / (web page)" "GET /hosts" "GET /hosts/{name}" "GET /runbooks" "GET /jobs"
-            "GET /checks" "GET /checks/{name}" "GET /drill"
+            "GET /checks" "GET /checks/{name}" "GET /drill" "GET /services"
             "GET /incidents" "GET /sign-in" "GET /metrics" "GET /counters" "GET /v1/status"
             "GET /v1/incidents" "GET /v1/hosts" "GET /v1/checks" "GET /v1/runbooks" "GET /v1/jobs"
             "GET /v1/alerts" "GET /v1/documents" "GET /v1/stats" "GET /v1/changes" "POST /actions"

@@ -13,10 +13,13 @@ use super::{
 };
 use protocol::{
     agent::Agent,
+    internal::ARCHITECTURE,
+    ledger::internal::ignored_in,
     types::time::{Now, Timestamp},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 const SERVICES_NAMED_MAX: usize = 10;
 
@@ -92,6 +95,15 @@ pub struct FullStatus {
     #[schemars(skip)]
     #[doc(hidden)]
     pub risks: Vec<RiskRow>,
+    /// The hosts of each kind of processor, if there are several kinds.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(skip)]
+    #[doc(hidden)]
+    pub architectures: BTreeMap<String, Vec<String>>,
+    /// Each as its name and its state.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(skip)]
+    troubled_jobs: Vec<(String, String)>,
     /// The services and sites, those with problems first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     services: Vec<ServiceRow>,
@@ -113,6 +125,27 @@ impl PauseRow {
         });
         of_host.collect()
     }
+}
+
+fn architectures(agent: &Agent) -> BTreeMap<String, Vec<String>> {
+    let mut all = BTreeMap::<String, Vec<String>>::new();
+    for (peer, member) in agent.ledger().roster().members() {
+        if let Some(kind) = agent.view().report(peer).and_then(|it| it.facts.get(ARCHITECTURE)) {
+            all.entry(kind.clone()).or_default().push(member.info().name.to_string());
+        }
+    }
+    if all.len() > 1 { all } else { BTreeMap::new() }
+}
+
+fn troubled_jobs(agent: &Agent) -> Vec<(String, String)> {
+    let open = agent.ledger().open_incidents().filter_map(|it| it.trigger.job());
+    let states = open.filter_map(|name| {
+        let job = agent.ledger().whole()?.job_store().named(name)?;
+        let state =
+            job.trouble.is_some().then(|| super::state_of_job(job, agent.ledger().last_at()));
+        Some((name.to_string(), state?.to_owned()))
+    });
+    states.take(SERVICES_NAMED_MAX).collect()
 }
 
 impl FullStatus {
@@ -141,6 +174,8 @@ impl FullStatus {
             holds: HoldRow::all(agent.ledger().package_holds(at)),
             standing_approvals: StandingApprovalRow::all(agent, at),
             risks: RiskRow::all(agent),
+            architectures: architectures(agent),
+            troubled_jobs: troubled_jobs(agent),
             services: ServiceRow::all(agent),
         }
     }
@@ -186,10 +221,23 @@ impl FullStatus {
                     format!("upgrade all hosts, and run `{}`", old_recipes::REMEDY),
                 ]
             });
+        let jobs = self.troubled_jobs.iter();
+        let jobs =
+            jobs.map(|(name, state)| format!("job \"{name}\": {state}; see `hearten job list`"));
+        let ignored = self.mesh.hosts.iter().flat_map(|host| {
+            let names = ignored_in(&host.labels).filter(|(_, name)| !name.starts_with("risk-"));
+            names.map(|(_, name)| format!("{name} on {}", host.name))
+        });
+        let ignored = Vec::from_iter(ignored);
+        let ignored = ignored.first().map(|first| match ignored.len() {
+            ..=3 => format!("ignored: {}", ignored.join(", ")),
+            count => format!("ignored: {first}, and {} more in the labels of the hosts", count - 1),
+        });
         let down = services.iter().filter(|one| one.is_down()).take(SERVICES_NAMED_MAX);
         partial
             .into_iter()
             .chain(down.map(|one| format!("{}: {}", one.name, one.summary())))
+            .chain(jobs)
             .chain(outdated)
             .chain(self.outdated_incidents_note())
             .chain(self.lacks_recipes.then(|| {
@@ -211,6 +259,7 @@ impl FullStatus {
             .chain(paused)
             .chain(self.holds.iter().take(SERVICES_NAMED_MAX).map(HoldRow::sentence))
             .chain(counts)
+            .chain(ignored)
             .chain(self.unwatched.split_first().map(|(UnwatchedRow { host, what, .. }, rest)| {
                 let rest = if rest.is_empty() {
                     String::new()

@@ -34,6 +34,8 @@ pub mod protection;
 pub(crate) mod risks;
 pub mod runbooks;
 pub mod secrets;
+pub(crate) mod service;
+pub(crate) mod service_names;
 mod service_warnings;
 #[doc(hidden)]
 pub mod services;

@@ -13,7 +13,10 @@ use protocol::{
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::{cmp::Reverse, collections::BTreeMap};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, btree_map::Entry},
+};
 
 const HOSTS_NAMED_MAX: usize = 3;
 
@@ -30,6 +33,12 @@ pub struct ServiceRow {
     pub states: BTreeMap<String, usize>,
     /// At most three hosts, the worst first.
     pub hosts: Vec<ServiceOnHost>,
+    /// The project of Compose to which it belongs.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub project: String,
+    /// It is a part of the system, such as cron.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_system: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -47,13 +56,15 @@ pub struct ServiceOnHost {
 }
 
 /// What one check says about a service.
-#[derive(Clone, Copy)]
-struct Seen<'a> {
+#[derive(Clone)]
+pub(super) struct Seen<'a> {
     peer: PeerId,
-    check: &'a Name,
+    pub(super) check: &'a Name,
     state: &'a CheckState,
     status: Option<ServiceStatus>,
     asks_server: bool,
+    project: String,
+    is_system: bool,
 }
 
 impl Seen<'_> {
@@ -71,13 +82,23 @@ impl Seen<'_> {
         (self.state.muted_by.is_none(), self.severity(), self.asks_server)
     }
 
+    fn merge(&mut self, mut other: Self) {
+        if other.weight() > self.weight() {
+            std::mem::swap(self, &mut other);
+        }
+        self.is_system |= other.is_system;
+        if self.project.is_empty() {
+            self.project = other.project;
+        }
+    }
+
     fn word(&self) -> &'static str {
         self.status.map_or(UNKNOWN, ServiceStatus::as_str)
     }
 }
 
 /// The services of one host, each with whether it is a site.
-fn on_host(agent: &Agent, peer: PeerId) -> BTreeMap<(bool, String), Seen<'_>> {
+pub(super) fn on_host(agent: &Agent, peer: PeerId) -> BTreeMap<(bool, String), Seen<'_>> {
     let is_up =
         agent.ledger().roster().is_running(peer) && agent.view().is_alive(peer) != Some(false);
     let mut all = BTreeMap::<_, Seen<'_>>::new();
@@ -100,10 +121,12 @@ fn on_host(agent: &Agent, peer: PeerId) -> BTreeMap<(bool, String), Seen<'_>> {
             (_, None) => continue,
         };
         let asks_server = matches!(spec.probe, ProbeSpec::Http(_) | ProbeSpec::Tcp(_));
-        let seen = Seen { peer, check, state, status: status.filter(|_| is_up), asks_server };
-        let best = all.entry(key).or_insert(seen);
-        if seen.weight() > best.weight() {
-            *best = seen;
+        let (status, project, is_system) =
+            (status.filter(|_| is_up), details.project, details.is_system);
+        let seen = Seen { peer, check, state, status, asks_server, project, is_system };
+        match all.entry(key) {
+            Entry::Vacant(place) => drop(place.insert(seen)),
+            Entry::Occupied(mut place) => place.get_mut().merge(seen),
         }
     }
     all
@@ -115,19 +138,29 @@ pub fn states_on(agent: &Agent, peer: PeerId) -> Vec<(String, &'static str)> {
 }
 
 impl ServiceRow {
-    /// Those with problems come first, and then the sites.
+    /// Those with problems come first, then the sites, and the parts of the system last.
     pub fn all(agent: &Agent) -> Vec<Self> {
+        Self::matching(agent, |_| true, HOSTS_NAMED_MAX)
+    }
+
+    pub(crate) fn matching(
+        agent: &Agent,
+        fits: impl Fn(&str) -> bool,
+        hosts_max: usize,
+    ) -> Vec<Self> {
         let roster = agent.ledger().roster();
         let mut all = BTreeMap::<_, Vec<Seen<'_>>>::new();
         for (key, seen) in roster.members().flat_map(|(peer, _)| on_host(agent, peer)) {
-            all.entry(key).or_default().push(seen);
+            if fits(&key.1) {
+                all.entry(key).or_default().push(seen);
+            }
         }
         let rows = all.into_iter().map(|((is_site, name), mut hosts)| {
             let name_of = |seen: &Seen<'_>| roster.member(seen.peer).map(|one| &one.info().name);
             hosts.sort_by_cached_key(|seen| (Reverse(seen.severity()), name_of(seen)));
             let mut states = BTreeMap::new();
             hosts.iter().for_each(|seen| *states.entry(seen.word().to_owned()).or_default() += 1);
-            let named = hosts.iter().take(HOSTS_NAMED_MAX).map(|seen| ServiceOnHost {
+            let named = hosts.iter().take(hosts_max).map(|seen| ServiceOnHost {
                 host: roster.name(seen.peer),
                 check: seen.check.clone(),
                 state: seen.word().to_owned(),
@@ -139,7 +172,10 @@ impl ServiceRow {
                 since: seen.state.since,
             });
             let worst = hosts.first().map_or(0, Seen::severity);
-            ((Reverse(worst), !is_site), Self { name, is_site, states, hosts: named.collect() })
+            let project = hosts.iter().map(|it| &it.project).max().cloned().unwrap_or_default();
+            let is_system = hosts.iter().any(|it| it.is_system);
+            let row = Self { name, is_site, states, hosts: named.collect(), project, is_system };
+            ((Reverse(worst), !is_site, is_system), row)
         });
         let mut rows: Vec<_> = rows.collect();
         rows.sort_by_key(|(order, _)| *order);
@@ -162,7 +198,11 @@ impl ServiceRow {
         let state = self.hosts.first().map_or(UNKNOWN, |worst| &worst.state);
         let named = self.hosts.iter().filter(|one| one.state == state).map(|one| one.host.as_str());
         let (named, count) = (Vec::from_iter(named), self.states.get(state).copied().unwrap_or(0));
-        let hosts = if count > named.len() { format!("{count} hosts") } else { named.join(", ") };
+        let hosts = if count > named.len().min(HOSTS_NAMED_MAX) {
+            format!("{count} hosts")
+        } else {
+            named.join(", ")
+        };
         format!("{} on {hosts}", state.replace('-', " "))
     }
 

@@ -7,6 +7,7 @@ use crate::{cluster::peer_client::NOT_READY, history::PageCache};
 use futures::{StreamExt, stream};
 use node_agent::shared_agent::SharedAgent;
 use node_api::{
+    internal::ServiceAnswers,
     peer_messages::{PeerRequest, PeerResponse},
     views::discovery::{DiscoveryRow, FoundService, sample},
 };
@@ -24,6 +25,7 @@ use protocol::{
     agent::Observation,
     codec,
     document::spec::CheckSpec,
+    history::Period,
     types::{id::PeerId, internal::since, verdict::Verdict},
 };
 use std::{
@@ -57,6 +59,8 @@ pub(crate) struct State {
     pub(crate) old_command: crate::released::old_command::OldCommand,
     pub(crate) survey_turn: Mutex<()>,
     pub(crate) surveys: PageCache<PeerId, Survey>,
+    pub(crate) description_turn: Mutex<()>,
+    pub(crate) services: PageCache<(PeerId, String, Period), ServiceAnswers>,
 }
 
 pub(crate) struct Discovery {

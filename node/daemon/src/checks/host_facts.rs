@@ -95,6 +95,7 @@ fn facts(task: &FactCollector, controller: Option<String>) -> BTreeMap<String, S
     let mut facts = BTreeMap::from([
         ("kernel".to_owned(), text(system.release())),
         ("host".to_owned(), text(system.nodename())),
+        (protocol::internal::ARCHITECTURE.to_owned(), std::env::consts::ARCH.to_owned()),
     ]);
     let cpus = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
     facts.insert("cpus".to_owned(), cpus.to_string());

@@ -5,6 +5,7 @@ use super::{
     admission, confirmation, evidence_reading, evidence_replication, propose::propose_for,
     voter_search,
 };
+use crate::checks::service_pages;
 use crate::{
     audit,
     changes::diagnoses,
@@ -16,7 +17,7 @@ use crate::{
 };
 use futures::future::BoxFuture;
 use node_api::{
-    internal::{AnyRequest, AnyResponse, NewRequest, NewResponse},
+    internal::{AnyRequest, AnyResponse, NewRequest, NewResponse, ReadLogResponse},
     peer_messages::{PeerRequest, PeerResponse},
 };
 use node_net::JoinBinding;
@@ -70,6 +71,16 @@ pub(crate) fn answer_ask(
                 turn.map_or(PeerResponse::NotLeader(leader).into(), |it| {
                     Envelope::New(NewResponse::Turn(it))
                 })
+            }
+            Envelope::New(NewRequest::Describe(request)) => {
+                let found = Box::pin(service_pages::own_description(daemon, &request.service));
+                Envelope::New(NewResponse::Describe(Box::new(found.await?)))
+            }
+            Envelope::New(NewRequest::ReadLog(request)) => {
+                let signed = request.signed.ok_or("the request for a log is not signed")?;
+                let logs = Box::pin(service_pages::hand_out_log(daemon, from, &signed)).await;
+                let logs = logs.map_err(|failure| failure.message)?;
+                Envelope::New(NewResponse::ReadLog(ReadLogResponse { logs }))
             }
             Envelope::New(NewRequest::Survey(request)) => {
                 Envelope::New(NewResponse::Survey(Box::pin(surveys::own(daemon, &request)).await?))

@@ -1,6 +1,7 @@
 //! Connects the HTTP server with the agent.
 
 use crate::{
+    checks::service_pages,
     cluster::{browser_evidence, leader_client, peer_client},
     context::Daemon,
     control::commit,
@@ -10,14 +11,19 @@ use async_trait::async_trait;
 use node_api::{
     Failure,
     forward_error::ForwardError,
+    internal::{LogEnd, ServiceAnswers},
     peer_messages::{PeerRequest, PeerResponse},
     requests::Acceptance,
     views::{EvidenceTextView, StepOutputView, discovery::FoundService},
 };
-use node_http::backend::{Backend, Fetched};
+use node_http::{
+    backend::{Backend, Fetched},
+    internal::ServiceHosts,
+};
 use protocol::{
     agent::{Agent, RaftStatus},
     history::{Excerpt, Period},
+    internal::SignedLogRequest,
     ledger::outcome::Outcome,
     record::{
         Entry, Position, Record, check_request::SignedCheckRequest, operator_command::SignedOrder,
@@ -176,5 +182,24 @@ impl Backend for Daemon {
 
     async fn give_order(&self, order: SignedOrder) -> Result<Value, Failure> {
         commit::give_order(self, order).await
+    }
+}
+
+#[async_trait]
+impl ServiceHosts for Daemon {
+    async fn service(
+        &self,
+        question: (PeerId, String, Period),
+        within: Duration,
+    ) -> Option<ServiceAnswers> {
+        let (daemon, (peer, name, period)) = (self.this.upgrade()?, question.clone());
+        let asking =
+            async move { Ok(service_pages::answers(&daemon, (peer, &name), period).await) };
+        let answer = self.checks.discovery.services.answer(question, asking, within).await?;
+        answer.as_ref().as_ref().ok().cloned()
+    }
+
+    async fn read_log(&self, signed: SignedLogRequest) -> Result<Vec<LogEnd>, Failure> {
+        service_pages::read_log(self, signed).await
     }
 }

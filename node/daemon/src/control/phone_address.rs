@@ -2,7 +2,7 @@
 
 use crate::{cluster::peer_client, context::Daemon};
 use node_api::internal::{InvitingRequest, NewRequest};
-use node_http::{Files, web::phones};
+use node_http::{Files, internal::serve_phones};
 use node_setup::phone_address::{PORT, PhoneFiles, url_of};
 use protocol::internal::Envelope;
 use std::{net::SocketAddr, sync::Arc, time::Duration};
@@ -57,7 +57,7 @@ pub(crate) async fn keep(daemon: Arc<Daemon>) {
             let tls = Files { certificate: files.certificate.clone(), key: files.key.clone() };
             tokio::select! {
                 next = changed(&daemon, &files, address) => address = next,
-                Err(why) = phones::serve(Arc::<Daemon>::clone(&daemon), at, tls) => {
+                Err(why) = serve_phones(Arc::<Daemon>::clone(&daemon), Arc::<Daemon>::clone(&daemon), at, tls) => {
                     if problem.replace(why.clone()).as_ref() != Some(&why) {
                         tracing::error!(why, "the address for phones can't be opened; will try again");
                     }

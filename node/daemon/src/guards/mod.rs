@@ -11,8 +11,8 @@ mod settling;
 mod trial;
 pub(crate) mod updates;
 
-use crate::{changes::local_undo, context::Daemon};
-use node_api::{Failure, host_requests::HostRequest, queries::json};
+use crate::{changes::local_undo, checks::service_pages, context::Daemon};
+use node_api::{Exit, Failure, host_requests::HostRequest, queries::json};
 use std::sync::Arc;
 
 pub(crate) async fn answer(
@@ -33,6 +33,16 @@ pub(crate) async fn answer(
         }
         HostRequest::Undo { request, change } => {
             json(&Box::pin(local_undo::run(daemon, request, &change)).await?)
+        }
+        HostRequest::Service { name, host, period } => {
+            json(&Box::pin(service_pages::view(daemon, (&name, host.as_deref()), period)).await?)
+        }
+        HostRequest::OwnLog { service } => {
+            let logs = Box::pin(service_pages::own_log(daemon, &service)).await;
+            json(&logs.map_err(|why| Failure::new(Exit::Failed, why))?)
+        }
+        HostRequest::ReadLog(signed) => {
+            json(&Box::pin(service_pages::read_log(daemon, signed)).await?)
         }
         HostRequest::Risks => json(&Box::pin(crate::changes::risks::view(daemon)).await?),
         HostRequest::Settle { lasts, timeout, except } => {

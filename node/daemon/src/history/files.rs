@@ -91,10 +91,12 @@ impl Files {
         mut recent: BTreeMap<Name, CheckHistory>,
         mut visit: impl FnMut(CheckHistory),
     ) -> io::Result<()> {
+        let own_file = check.map(file_name);
         for entry in self.list()? {
             let base = entry.name.rsplit_once('.').map_or("", |(base, _)| base);
             if !entry.name.starts_with('.')
-                && check.is_none_or(|check| check.as_str() == base)
+                && (check.is_none_or(|check| check.as_str() == base)
+                    || own_file.as_ref() == Some(&entry.name))
                 && let Some(mut history) = self.read(&entry.name)?
             {
                 recent.remove(history.name()).iter().for_each(|newer| history.merge(newer));

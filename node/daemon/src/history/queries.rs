@@ -5,6 +5,7 @@ use crate::{cluster::peer_client, context::Daemon};
 use futures::StreamExt;
 use node_api::{
     Answer, Exit, Failure,
+    internal::main_checks,
     peer_messages::{PeerRequest, PeerResponse},
     queries::json,
     views::{
@@ -42,13 +43,14 @@ pub(crate) async fn own(
 ) -> Result<Vec<Excerpt>, Failure> {
     let _turn = daemon.history.reads.lock().await;
     let (recorder, now) = (Arc::clone(&daemon.history.recorder), daemon.log_now());
-    let (outages, running) = {
+    let (outages, running, main) = {
         let agent = daemon.agent();
         let running = agent
             .view()
             .report(daemon.me)
             .map(|report| Vec::from_iter(report.checks.keys().cloned()));
-        (check_history::outages(agent.ledger(), daemon.me, now), running.unwrap_or_default())
+        let outages = check_history::outages(agent.ledger(), daemon.me, now);
+        (outages, running.unwrap_or_default(), main_checks(&agent, daemon.me))
     };
     let reading = run_blocking(move || {
         let mut all = BTreeMap::new();
@@ -60,8 +62,10 @@ pub(crate) async fn own(
             } else if check.is_none() {
                 excerpt.metrics.truncate(1);
             }
-            // Items that are gone come last.
-            all.insert((!running.contains(history.name()), history.name().clone()), excerpt);
+            // The overview needs one check for each service. Items that are gone come last.
+            let name = history.name();
+            let is_minor = check.is_none() && results_max != usize::MAX && !main.contains(name);
+            all.insert((!running.contains(name), is_minor, name.clone()), excerpt);
             if all.len() > results_max {
                 all.pop_last();
             }
@@ -85,7 +89,7 @@ pub(crate) async fn for_peer(
     own(daemon, check, period, RESULTS_MAX).await.map(PeerResponse::History)
 }
 
-async fn of_host(
+pub(crate) async fn of_host(
     daemon: &Daemon,
     peer: PeerId,
     check: Option<Name>,

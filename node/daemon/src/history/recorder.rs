@@ -98,7 +98,7 @@ impl Recorder {
         }
     }
 
-    /// Reads the disk, so it blocks. `None` stands for all checks.
+    /// Reads the disk, so it blocks. `check` may be one item. `None` stands for all checks.
     pub(super) fn visit(
         &self,
         check: Option<&Name>,
@@ -110,7 +110,7 @@ impl Recorder {
         let wanted = recent
             .histories
             .iter()
-            .filter(|(name, _)| check.is_none_or(|check| name.base() == *check));
+            .filter(|(name, _)| check.is_none_or(|check| *name == check || name.base() == *check));
         let wanted = wanted.map(|(name, history)| (name.clone(), history.clone())).collect();
         drop(recent);
         files.visit(check, wanted, visit)

@@ -242,7 +242,7 @@ impl Running {
                 Arc::clone(&backend),
                 address,
                 node_http::integrations::routes::routes()
-                    .merge(node_http::web::routes::routes(&backend)),
+                    .merge(node_http::internal::web_routes(&backend, Arc::<Daemon>::clone(daemon))),
                 node_http::web::routes::error_page,
             ));
         }

@@ -5,7 +5,7 @@ use crate::{context::Daemon, storage::saved_state};
 use node_agent::clock::Clock;
 use node_api::{
     Exit, Failure,
-    host_requests::ChangedPause,
+    internal::ChangedPause,
     views::{PausedView, envelope::read},
 };
 use node_disk::blocking::run_blocking;

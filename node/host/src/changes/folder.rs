@@ -5,10 +5,12 @@ use super::{
     lookup::Lookup,
     recorder::Recorder,
     restore,
+    risks::next_start::ThisHost,
     store::{HISTORY, Store},
 };
 use crate::system::service_memory::wall_clock;
-use protocol_changes::{Failure, History, Service, ServiceNow, Undo};
+use protocol::internal::Risk;
+use protocol_changes::{Failure, History, Service, ServiceNow, Undo, internal::NextStart};
 use std::{
     collections::{BTreeMap, BTreeSet},
     io,
@@ -79,4 +81,22 @@ impl WatchedFolder {
         self.store.keep_versions(NAME, all)?;
         restore::all(&self.store, all).1.map_or(Ok(()), |why| Err(io::Error::other(why)))
     }
+}
+
+/// The program still runs, and would be started with this command line.
+pub fn risks_of_folder(folder: &mut WatchedFolder, name: &str, command_line: &str) -> Vec<Risk> {
+    let history = folder.recorder.scan(&folder.store, BTreeMap::new(), &[], wall_clock());
+    let history = &history.unwrap_or_else(|| folder.store.load(HISTORY));
+    let services = &folder.recorder.services;
+    let (host, service) = (&Lookup(&folder.store, services), &services[NAME]);
+    let start = NextStart {
+        history,
+        name,
+        service,
+        services,
+        host,
+        relations: host,
+        start_host: &ThisHost,
+    };
+    start.outlook(&start.changes(), (&[], command_line), (&[], &[])).risks
 }

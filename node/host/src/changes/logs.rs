@@ -83,7 +83,7 @@ impl LogSizes {
 }
 
 /// The last whole lines between two offsets.
-fn part(path: &str, from: u64, to: Option<u64>) -> io::Result<String> {
+pub(super) fn part(path: &str, from: u64, to: Option<u64>) -> io::Result<String> {
     let mut file = safe_open::open(Path::new(path), &[])?;
     let length = file.metadata()?.len();
     let (from, to) = (if from > length { 0 } else { from }, to.unwrap_or(length));

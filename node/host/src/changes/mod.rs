@@ -19,6 +19,7 @@
 //!   `replacement` swaps a container, and `package_keeper` keeps the `package_files` for dpkg.
 //! - `updates` asks apt and dnf what they would install, and keeps held versions from unattended-upgrades.
 //!   `loaded_code` says whether the services run the new versions.
+//! - `description` has what the page of a service shows.
 //! - `risks` looks for the faults that only a restart, a reboot or time will show.
 //! - `access` keeps other users from directing any of this.
 //! - `folder` does the same for a program without a service manager, in the demo.
@@ -31,11 +32,12 @@ mod checkout;
 mod compose_files;
 pub(crate) mod contract;
 pub(crate) mod coverage;
+pub(crate) mod description;
 mod exact_files;
 mod exhaustion;
 mod fanotify;
 mod file_kinds;
-mod folder;
+pub(crate) mod folder;
 mod git;
 mod given;
 mod holders;

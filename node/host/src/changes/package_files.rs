@@ -65,6 +65,16 @@ impl Installed {
     }
 }
 
+/// The name and the version of the package with this program. `None` for one that was replaced. This call blocks.
+pub(super) fn package_of(program: &str) -> Option<String> {
+    // A package may list `/bin`, which is a link to `/usr/bin`.
+    let mut paths = [Some(program), program.strip_prefix("/usr")].into_iter().flatten();
+    let owner =
+        paths.find_map(|it| Writer::Agent.output(ASK_SECONDS, &["dpkg", "--search", it]).ok())?;
+    let found = Installed::list(&[owner.split_once(": ")?.0]).ok()?.pop()?;
+    Some(format!("{} {}", found.name, found.version))
+}
+
 pub(super) fn belong_together(names: [&str; 2]) -> bool {
     let all = Installed::list(&names)
         .inspect_err(|error| tracing::debug!(%error, "no source of a package"))

@@ -45,7 +45,8 @@ pub(super) async fn probe(
     *missed = MissedSince(None);
     service.manager.record_check();
     let (run, mut fault) = (service.program.run.clone(), None);
-    if service.state() == ServiceState::Serving {
+    let is_sampled = service.state() == ServiceState::Serving;
+    if is_sampled {
         let subject = Subject::new(name.to_owned(), service.members(), run.id, run.started);
         fault = match work::examine(facts, check, subject).await? {
             Health::Works(_) => None,
@@ -74,6 +75,9 @@ pub(super) async fn probe(
         .with_effect(fault.as_ref().map(|it| it.effect));
     judged.run.summary =
         format!("{name} {}", fault.map_or_else(|| state.to_string(), |it| it.text));
+    if is_sampled {
+        judged.run = work::with_usage(facts, check, judged.run).await;
+    }
     // supervisord and pm2 give up within seconds if a program doesn't come up.
     judged.details.is_given_up =
         state == ServiceState::Looping && !service.program.runs() && !name.starts_with("systemd/");

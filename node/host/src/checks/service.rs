@@ -171,7 +171,10 @@ pub(super) async fn of_unit(
     let may_hide_stop = is_unit && !is_up;
     if probed.0.verdict == Verdict::Pass && !may_hide_stop {
         let matters = !is_unit || is_written || facts.services().get(name).expected.should_run;
-        return Ok(Judged::new(probed, name, matters.then_some(ServiceStatus::Serving)));
+        let mut judged = Judged::new(probed, name, matters.then_some(ServiceStatus::Serving));
+        judged.details.is_system =
+            matters && !is_written && facts.run_memory().lock::<IsSystem>(check).await.0;
+        return Ok(judged);
     }
     let mut unit =
         UnitService::of(facts, facts.systemd().known_unit(name).await?, is_named).await?;
@@ -242,6 +245,10 @@ pub(super) async fn of_unit(
     Ok(judged)
 }
 
+/// What [`is_active`] has found for the latest run of a unit.
+#[derive(Default)]
+struct IsSystem(bool);
+
 /// Another instance of the same template.
 async fn running_sibling(facts: &Facts, name: &str) -> Result<Option<String>, String> {
     let Some(at) = name.find('@') else { return Ok(None) };
@@ -293,6 +300,10 @@ async fn is_active(
     if *examined != now {
         let unit = UnitService::of(facts, state.clone(), check.is_for_known_services()).await?;
         let has_port = !UnitSockets::read(facts, &state, false).await?.tcp.is_empty();
+        // The ports of sshd or Docker belong to sessions and containers.
+        let has_clients = has_port && !state.delegate && !state.spares_children();
+        *facts.run_memory().lock::<IsSystem>(check).await =
+            IsSystem(!state.is_custom() && !has_clients);
         // systemd starts it again when it is needed.
         let is_on_demand = !unit.state.triggered_by.is_empty();
         let should_run =
@@ -325,6 +336,18 @@ pub(super) async fn of_container(
         found => found?,
     };
     accept(facts, &container.key(), environment);
+    let project = container.details.project().unwrap_or_default().to_owned();
+    let mut judged = of_found_container(facts, (check, name, socket), &container, probed).await?;
+    judged.details.project = project;
+    Ok(judged)
+}
+
+async fn of_found_container(
+    facts: &Facts,
+    (check, name, socket): (&CheckSpec, &str, Option<&str>),
+    container: &Container,
+    probed: Probed,
+) -> Result<Judged, ContainerError> {
     let state = &container.details.state;
     if probed.1 == Some(Observation::Starting) {
         return Ok(Judged::new(probed, name, Some(ServiceStatus::Starting)));

@@ -135,6 +135,7 @@ pub(super) async fn probe(
     service::accept(facts, &subject.key, environment);
     let health = work::examine(facts, check, subject).await?;
     let mut judged = Judged::of_health(&health, name, name).with_effect(health.effect());
+    judged.run = work::with_usage(facts, check, judged.run).await;
     judged.details.status.take_if(|it| *it == ServiceStatus::Serving && !is_only_check);
     Ok(judged)
 }

@@ -33,6 +33,8 @@ pub(super) struct Census {
     /// Oldest first.
     pub(super) members: Vec<(i32, RoleMember)>,
     pub(super) cpu_time: Duration,
+    /// With that of the children that have ended.
+    pub(super) whole_cpu_time: Duration,
     pub(super) queues: Queues,
     /// By the process, its parent, its start and its name.
     origins: BTreeMap<(i32, i32, u64, String), Origin>,
@@ -98,7 +100,7 @@ impl Census {
     fn read_processes(&mut self, proc: &Path, pids: &[i32]) {
         let now = Duration::try_from(clock_gettime(ClockId::Boottime)).unwrap_or_default();
         let known = std::mem::take(&mut self.origins);
-        (self.members, self.cpu_time) = Default::default();
+        (self.members, self.cpu_time, self.whole_cpu_time) = Default::default();
         let all = pids.iter().filter_map(|pid| processes::stat(&proc.join(pid.to_string())));
         for stat in all.filter(|stat| stat.state != 'Z' || stat.num_threads > 1) {
             let key = (stat.pid, stat.ppid, stat.starttime, stat.comm.clone());
@@ -108,7 +110,10 @@ impl Census {
                 .copied()
                 .unwrap_or_else(|| origin(proc, stat.pid, parent(), &stat.comm));
             self.origins.insert(key, origin);
-            self.cpu_time += time_of(stat.utime.saturating_add(stat.stime));
+            let own = time_of(stat.utime.saturating_add(stat.stime));
+            let children = stat.cutime.saturating_add(stat.cstime).try_into().unwrap_or_default();
+            self.cpu_time += own;
+            self.whole_cpu_time += own + time_of(children);
             // In a terminal, a person has pressed Ctrl-Z.
             let (age, is_suspended) = (
                 now.saturating_sub(time_of(stat.starttime)),

@@ -3,6 +3,7 @@
 //! - `members` finds the processes of a service. `activity`, `databases`, `listeners` and `serving` examine them.
 //! - `work` samples a running service, with the `census` of its processes, its `backends`, and the `attempts` of
 //!   its clients. It reads the journal and its `open_logs`, and finds the files of `rejections` there.
+//! - `usage` turns those samples into the use of the processor and of memory.
 //! - `healing` collects the evidence for a restart without a question, and `progress` looks for signs of work.
 //! - `threads` reads the system calls in which a server waits.
 //! - `largest` finds the service that has taken most of the memory.
@@ -28,6 +29,7 @@ pub(crate) mod progress;
 mod rejections;
 pub(crate) mod serving;
 mod threads;
+pub(crate) mod usage;
 pub(crate) mod work;
 
 pub use crate::{

@@ -7,9 +7,11 @@ use super::{
     loads,
     members::Members,
     open_logs::OpenLogs,
-    rejections, serving, threads,
+    rejections, serving, threads, uptime,
+    usage::{Usage, memory_of},
 };
 use crate::{
+    checks::CheckRun,
     managers::systemd::journal_stream::{JournalStream, Line, Source},
     system::{Facts, sockets::Queues},
 };
@@ -57,6 +59,7 @@ struct Sampler {
     logs: OpenLogs,
     attempts: Attempts,
     proxy: Option<Proxy>,
+    usage: Usage,
     /// The kernel logs each further attempt to read them.
     has_hidden_timers: bool,
 }
@@ -109,6 +112,18 @@ pub(crate) async fn examine(
     Ok(sampler.judge(facts, check, key, Sample::Work(sample)))
 }
 
+/// Adds the metrics of the sample that [`examine`] has just taken.
+pub(crate) async fn with_usage(facts: &Facts, check: &CheckSpec, run: CheckRun) -> CheckRun {
+    let usage = facts.run_memory().lock::<Sampler>(check).await.usage;
+    let kibibytes = usage.memory_bytes.map(|it| u32::try_from(it >> 10).unwrap_or(u32::MAX));
+    let memory = kibibytes.map(|it| (f64::from(it) / 102.4).round() / 10.0);
+    let all = [("processor", usage.processor_percent, "%"), ("memory", memory, "MiB")];
+    all.into_iter().fold(run, |run, (label, value, unit)| match value {
+        Some(value) => run.with(label, value, unit, [None; 2]),
+        None => run,
+    })
+}
+
 /// For a container that doesn't run. Its clients show whether it is still needed.
 pub(crate) async fn examine_ended(
     facts: &Facts,
@@ -133,7 +148,9 @@ impl Sampler {
     ) -> WorkSample {
         let run = subject.run.clone();
         let is_new = self.census.take(proc, &subject.members.pids(proc), run.has_guests, host);
-        let Census { members, queues, cpu_time, .. } = &self.census;
+        let Census { members, queues, cpu_time, whole_cpu_time, .. } = &self.census;
+        self.usage
+            .add(uptime(), *whole_cpu_time, || memory_of(proc, members.iter().map(|it| it.0)));
         let (is_server, tcp) = (!queues.is_empty(), queues.values().filter(|it| it.0.is_some()));
         let mut sample = WorkSample {
             run,

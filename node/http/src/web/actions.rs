@@ -1,12 +1,16 @@
 //! Actions from a browser. This host turns a form into an order, the browser signs it, and this host
 //! passes it to the leader. Every host verifies the signature, so the leader cannot forge an order.
 
-use super::resource::{Parameters, bad_request, not_found};
+use super::{
+    live::Live,
+    resource::{Parameters, bad_request, not_found},
+};
 use crate::{body_limit::receive_small, error::ApiError, state::Shared};
-use axum::{Json, body::Body, extract::State, http::StatusCode};
+use axum::{Extension, Json, body::Body, extract::State, http::StatusCode};
 use data_encoding::HEXLOWER;
 use node_api::{
     Failure,
+    internal::LogEnd,
     requests::Acceptance,
     views::{EvidenceTextView, checks::TrialView, envelope::read, find_peer},
 };
@@ -14,6 +18,7 @@ use protocol::{
     agent::Agent,
     codec,
     document::{Selector, signatures::OperatorSignature},
+    internal::{LogRequest, SignedLogRequest},
     record::{
         check_request::{CheckRequest, SignedCheckRequest},
         operator_command::{Action, Order, SignedOrder, with_change},
@@ -65,6 +70,12 @@ pub(super) async fn prepare(shared: State<Arc<Shared>>, body: Body) -> Answer {
     if form.text("do") == "check" {
         let (check, expires) = (form.required("check", Name::parse_derived)?, at.plus(VALID_FOR));
         let request = CheckRequest { mesh, check, host: host(&agent, form.text("host"))?, expires };
+        return Ok(to_sign(&codec::encode(&request), &request.signed_bytes()));
+    }
+    if form.text("do") == "log" {
+        let (service, expires) = (form.required("service", str::parse)?, at.plus(VALID_FOR));
+        let (host, reader) = (host(&agent, form.text("host"))?, agent.info().id);
+        let request = LogRequest { mesh, host, service, reader, expires };
         return Ok(to_sign(&codec::encode(&request), &request.signed_bytes()));
     }
     let order = Order {
@@ -161,7 +172,11 @@ pub(super) fn not_invited() -> ApiError {
 }
 
 /// `POST /actions/submit`: commits a signed order. The page shows the `text` of the answer.
-pub(super) async fn submit(shared: State<Arc<Shared>>, body: Body) -> Answer {
+pub(super) async fn submit(
+    shared: State<Arc<Shared>>,
+    live: Extension<Arc<Live>>,
+    body: Body,
+) -> Answer {
     let form = read_form(body).await?;
     let (order, malformed) =
         (bytes(&form, "order")?, |error: codec::CodecError| bad_request(error.to_string()));
@@ -179,6 +194,13 @@ pub(super) async fn submit(shared: State<Arc<Shared>>, body: Body) -> Answer {
         return Ok(Json(
             json!({ "said": said, "text": text.trim(), "failed": trial.verdict != "pass" }),
         ));
+    }
+    if form.text("do") == "log" {
+        let request = codec::decode(&order).map_err(malformed)?;
+        let hosts = live.hosts.as_ref().ok_or_else(|| not_found("action", "log"))?;
+        let logs = hosts.read_log(SignedLogRequest { request, signature }).await?;
+        let said = "Passwords and the addresses of visitors are hidden.";
+        return Ok(Json(json!({ "said": said, "text": LogEnd::joined(&logs) })));
     }
     let order = SignedOrder {
         order: codec::decode(&order).map_err(malformed)?,

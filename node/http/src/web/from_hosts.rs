@@ -1,9 +1,13 @@
 //! What a page shows that is not in the ledger. The hosts are asked before the agent is locked.
 
 use super::resource::Parameters;
-use crate::backend::{Backend, Fetched};
+use crate::{
+    backend::{Backend, Fetched},
+    internal::ServiceHosts,
+};
 use axum::http::Uri;
 use futures::future::join_all;
+use node_api::internal::{ChosenService, ServiceAnswers};
 use node_api::views::{
     StepOutputView, check_history::hosts_running, discovery::FoundService, find_peer,
     services::ServiceRow,
@@ -41,6 +45,8 @@ pub struct FromHosts {
     /// A host is missing while it is being asked.
     pub(super) histories: BTreeMap<PeerId, Fetched>,
     pub(super) surveys: BTreeMap<PeerId, Survey>,
+    /// With the host that has sent them.
+    pub(super) service: Option<(PeerId, ServiceAnswers)>,
 }
 
 /// The hosts on the page of a check.
@@ -83,6 +89,14 @@ pub(super) fn services_of(agent: &Agent, peer: PeerId, check: &Name) -> BTreeSet
     own.map(|name| agent.view().details(peer, name).service).filter(|it| !it.is_empty()).collect()
 }
 
+pub(super) fn chosen_service(
+    agent: &Agent,
+    query: &Parameters,
+) -> Result<ChosenService, node_api::Failure> {
+    let host = Some(query.text("host")).filter(|it| !it.is_empty());
+    ChosenService::find(agent, query.text("name"), host, None)
+}
+
 /// The hosts whose load a page shows.
 fn surveyed(agent: &Agent, uri: &Uri, query: &Parameters) -> Vec<PeerId> {
     let check = uri.path().strip_prefix("/checks/").and_then(|name| Name::parse(name).ok());
@@ -117,7 +131,7 @@ fn hosts_of_board(agent: &Agent) -> Vec<PeerId> {
 
 /// The hosts whose history a page needs, and the check.
 fn questions(agent: &Agent, uri: &Uri, query: &Parameters) -> Option<(Vec<PeerId>, Option<Name>)> {
-    if uri.path() == "/" {
+    if uri.path() == "/" || (uri.path() == "/services" && query.text("name").is_empty()) {
         return Some((hosts_of_board(agent), None));
     }
     if let Some(name) = uri.path().strip_prefix("/hosts/") {
@@ -133,7 +147,12 @@ fn questions(agent: &Agent, uri: &Uri, query: &Parameters) -> Option<(Vec<PeerId
 }
 
 impl FromHosts {
-    pub(super) async fn gather(backend: &dyn Backend, uri: &Uri, is_first_page: bool) -> Self {
+    pub(super) async fn gather(
+        backend: &dyn Backend,
+        services: Option<&dyn ServiceHosts>,
+        uri: &Uri,
+        is_first_page: bool,
+    ) -> Self {
         let (mut found, query) =
             (Self::default(), Parameters::read(uri.query().unwrap_or_default()));
         if uri.path() == "/drill" {
@@ -156,6 +175,14 @@ impl FromHosts {
         let now = backend.log_now();
         let surveyed = surveyed(&backend.agent(), uri, &query);
         let period = period(&backend.agent(), now, &query);
+        let is_service = uri.path() == "/services" && !query.text("name").is_empty();
+        // The page itself says why there is no such service.
+        if let Some(services) = services
+            && let Some(Ok(chosen)) = is_service.then(|| chosen_service(&backend.agent(), &query))
+        {
+            let answers = services.service((chosen.peer, chosen.row.name, period), OUTPUT_WITHIN);
+            found.service = answers.await.map(|it| (chosen.peer, it));
+        }
         let ask = async |host| {
             Some((host, backend.history(host, check.clone(), period, HISTORY_WITHIN).await?))
         };

@@ -12,6 +12,7 @@ use crate::{
     error::{ApiError, no_such_path},
     guard::wants_page,
     integrations::gotel,
+    internal::ServiceHosts,
     state::Shared,
 };
 use axum::{
@@ -23,7 +24,8 @@ use axum::{
 };
 use std::sync::Arc;
 
-const PAGES: [&str; 11] = [
+const PAGES: [&str; 12] = [
+    "/services",
     "/checks",
     "/drill",
     "/checks/{name}",
@@ -40,6 +42,25 @@ const PAGES: [&str; 11] = [
 type Server = State<Arc<Shared>>;
 
 pub fn routes(backend: &Arc<dyn Backend>) -> Router<Arc<Shared>> {
+    routes_with(backend, None)
+}
+
+pub(crate) mod internal {
+    use super::{Arc, Backend, Router, ServiceHosts, Shared};
+
+    /// With all parts of the page of a service.
+    pub fn web_routes(
+        backend: &Arc<dyn Backend>,
+        hosts: Arc<dyn ServiceHosts>,
+    ) -> Router<Arc<Shared>> {
+        super::routes_with(backend, Some(hosts))
+    }
+}
+
+pub(super) fn routes_with(
+    backend: &Arc<dyn Backend>,
+    hosts: Option<Arc<dyn ServiceHosts>>,
+) -> Router<Arc<Shared>> {
     let router = PAGES.iter().fold(Router::new(), |router, path| router.route(path, get(page)));
     api::ENDPOINTS
         .iter()
@@ -57,7 +78,7 @@ pub fn routes(backend: &Arc<dyn Backend>) -> Router<Arc<Shared>> {
         .route("/livez", get(async || "ok\n"))
         .route("/readyz", get(ready))
         .fallback(unknown)
-        .layer(Extension(Arc::new(Live::new(Arc::clone(backend)))))
+        .layer(Extension(Arc::new(Live::new(Arc::clone(backend), hosts))))
         .layer(Extension(Arc::new(Metrics::new(backend.log_now()))))
 }
 

@@ -4,9 +4,10 @@
 
 use super::{
     common::{KeyOption, Shown},
-    values::{parse_one_label, parse_some_time},
+    values::{parse_one_label, parse_period, parse_some_time},
 };
 use clap::{Arg, ArgMatches, Args, FromArgMatches};
+use protocol::history::Period;
 use std::{path::PathBuf, time::Duration};
 
 #[derive(Debug, Clone, Default, Args)]
@@ -70,6 +71,20 @@ const STANDING_APPROVALS: &str = "Standing approvals";
 
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct LaterStatusOptions {
+    /// Show one service or site: its version, risks, dependencies and history.
+    #[arg(conflicts_with_all = ["check", "wait"])]
+    pub(crate) service: Option<String>,
+    /// Its host. Default: the one on which it does worst, or this one.
+    #[arg(long, requires = "service")]
+    pub(crate) host: Option<String>,
+    /// Its history: hour, day, week or month. Default: day.
+    #[arg(long, value_parser = parse_period, requires = "service")]
+    pub(crate) period: Option<Period>,
+    /// Also show the last lines of its log. Unless you are root on its host, this needs an operator's key.
+    #[arg(long, requires = "service")]
+    pub(crate) log: bool,
+    #[command(flatten)]
+    pub(crate) key: KeyOption,
     /// For a deploy: wait until all services of this host have served for this long, such as 30s. Otherwise, print the
     /// cause, and exit with 7.
     #[arg(long, value_name = "DURATION", value_parser = parse_some_time, conflicts_with = "check")]

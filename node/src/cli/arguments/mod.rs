@@ -115,7 +115,7 @@ pub enum Command {
     Upgrade(UpgradeOptions),
     /// Convert the data directory of a stopped agent from format 1. The old directory stays unchanged.
     Migrate(MigrateOptions),
-    /// Show the state of the mesh and its hosts.
+    /// Show the state of the mesh and its hosts, or of one service.
     #[command(args = later::declared::<later::LaterStatusOptions>())]
     Status(StatusOptions),
     /// Find problems with ports, clocks, disks, permissions, versions, certificates and notifiers, and list the risks.

@@ -1,11 +1,18 @@
 //! Shows times in tables as an age, such as `5m`.
 
-use protocol::types::time::{Timestamp, format_span};
+use protocol::types::{
+    internal::clock_times::with_clock_times,
+    time::{Timestamp, format_span},
+};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// The time according to this host's clock.
 pub(in crate::cli) fn now() -> Timestamp {
     Timestamp::default().plus(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default())
+}
+
+pub(crate) fn with_local_times(sentence: &str) -> String {
+    with_clock_times(sentence, now(), &node_host::system::time_zone().unwrap_or_default())
 }
 
 /// The time since `moment`, in its two largest units.

@@ -3,6 +3,7 @@
 use protocol::types::internal::text_order::in_order;
 use serde::Serialize;
 use serde_json::{Value, json};
+use std::io::IsTerminal;
 
 /// A value with its name, which is also the heading of its column.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -106,6 +107,12 @@ pub(in crate::cli) fn one_line(string: &str) -> String {
     in_order(string.trim()).chars().map(|c| if c.is_control() { ' ' } else { c }).collect()
 }
 
+/// A terminal gets the times in a sentence as this machine's clock shows them. A pipe gets the exact ones.
+fn for_a_person(sentence: &str) -> String {
+    let text = one_line(sentence);
+    if std::io::stdout().is_terminal() { super::age::with_local_times(&text) } else { text }
+}
+
 /// The width of a small terminal.
 pub(in crate::cli) const COLUMNS: usize = 80;
 
@@ -113,8 +120,10 @@ pub(in crate::cli) const COLUMNS: usize = 80;
 /// first and the following lines.
 pub(crate) fn wrapped(text: &str, first: &str, margin: &str) -> String {
     let options = textwrap::Options::new(COLUMNS).initial_indent(first).subsequent_indent(margin);
-    textwrap::fill(&one_line(text), options.word_splitter(textwrap::WordSplitter::NoHyphenation))
-        + "\n"
+    textwrap::fill(
+        &for_a_person(text),
+        options.word_splitter(textwrap::WordSplitter::NoHyphenation),
+    ) + "\n"
 }
 
 /// Like [`wrapped`], but never breaks a word or a command in backticks. One that is too long for
@@ -125,7 +134,7 @@ pub(in crate::cli) fn flowed(
     margin: usize,
     width: Option<usize>,
 ) -> String {
-    let text = one_line(text);
+    let text = for_a_person(text);
     let Some(width) = width else { return format!("{first}{text}\n") };
     let (mut shown, mut column) = (first.to_owned(), first.chars().count());
     for (place, word) in unbreakable_parts(&text).into_iter().enumerate() {

@@ -3,8 +3,11 @@
 mod screen;
 
 use super::{
-    arguments::common::KeyOption, format::table, hosts, incidents, session::Session,
-    status::services_table,
+    arguments::common::KeyOption,
+    format::table,
+    hosts, incidents,
+    session::Session,
+    status::{LINES_AROUND, services_table},
 };
 use crossterm::{
     event::{self, Event, KeyCode, KeyModifiers},
@@ -147,8 +150,10 @@ impl Top<'_> {
             body.extend(text.iter().skip(*first).cloned());
             return body;
         }
-        let services =
-            lines(Attribute::Reset, &services_table(&self.services, (height / 4).max(1)));
+        // Services get all that incidents and hosts don't need.
+        let others = body.len() + self.incidents.len() + self.hosts.len() + 2 * LINES_AROUND;
+        let room = height.saturating_sub(others).max(height / 4).max(1);
+        let services = lines(Attribute::Reset, &services_table(&self.services, Some(room)));
         let room = height.saturating_sub(services.len()) / 2;
         body.extend(services);
         let mut rows = lines(Attribute::Reset, &incidents::rows(&self.incidents));

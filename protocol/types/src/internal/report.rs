@@ -81,8 +81,15 @@ numbered! {
         27 => leftover: String, since since::HEALING;
         /// The service has no container any more, so no step could start it.
         28 => lacks_container: bool, since since::HEALING;
+        /// The project of Compose to which its container belongs.
+        29 => project: String, since since::SERVICE_PAGES;
+        /// It is a unit of a package, and serves no clients of its own over the network.
+        30 => is_system: bool, since since::SERVICE_PAGES;
     }
 }
+
+/// The fact of a report that names the processor for which its agent was built.
+pub const ARCHITECTURE: &str = "architecture";
 
 /// The place of a check in an outage. Sent in health reports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -65,3 +65,6 @@ pub const WAYS_BACK: Format = Format(9);
 
 /// Hosts report their risks. The log has the announced ones, and the time of the weekly letter.
 pub const RISKS: Format = Format(9);
+
+/// Reports say to which project a service belongs. Hosts describe a service, and send its log to operators.
+pub const SERVICE_PAGES: Format = Format(9);

@@ -9,6 +9,7 @@
 
 pub(crate) mod leads;
 pub(crate) mod lines;
+pub(crate) mod links;
 pub(crate) mod restart;
 pub(crate) mod routes;
 pub(crate) mod trail;

@@ -44,6 +44,9 @@ def project(scene, host):
 def compose_wrong_variable(scene, host):
     """A variable breaks the site, while each container runs. The undo keeps both kinds of volumes, and leaves the proxy alone."""
     project(scene, host)
+    shown = host.run("hearten status store-app-1; hearten status store-proxy-1 --log")
+    if not all(part in shown for part in ["project    store", "version    tools", "used by    store-proxy-1", "sites      store.example", "GET /"]):
+        raise Missed(shown)
     host.run(f"sed -i s/PORT=7000/PORT=7001/ /srv/store/.env; {UP}")
     # A new container has two minutes to come up.
     happens(scene.problems)

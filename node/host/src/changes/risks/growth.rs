@@ -8,7 +8,7 @@ use crate::{
     changes::holders,
     checks::host_checks,
     managers::engines::listing,
-    services::{members, uptime},
+    services::{uptime, usage::memory_of},
     system::{FRESH, filesystems::Filesystem, mounts, service_memory::wall_clock},
 };
 use protocol::internal::Risk;
@@ -18,7 +18,6 @@ use std::{fs, path::Path, time::Duration};
 const FILE: &str = "growth.json";
 const MEASURE_EVERY: Duration = Duration::from_secs(1_800);
 const SAVE_EVERY: Duration = Duration::from_secs(3 * 3_600);
-const PROCESSES_MAX: usize = 256;
 
 /// A smaller share needs no trend.
 const SHARE_MIN: f64 = 0.03;
@@ -54,18 +53,9 @@ fn of_disk(disk: &Filesystem) -> impl Iterator<Item = Measure> {
     })
 }
 
-/// Without the cache, which the kernel takes back. This call blocks.
+/// This call blocks.
 fn of_service(proc: &Path, one: &Running, available_bytes: u64) -> Measure {
-    let bytes_of = |pid: &i32| {
-        let status = members::text(proc, *pid, "status");
-        let value = |key: &str| {
-            status
-                .lines()
-                .find_map(|it| it.strip_prefix(key)?.split_whitespace().next()?.parse::<u64>().ok())
-        };
-        1_024 * ["RssAnon:", "VmSwap:"].into_iter().filter_map(value).sum::<u64>()
-    };
-    let used: u64 = one.pids.iter().take(PROCESSES_MAX).map(bytes_of).sum();
+    let used = memory_of(proc, one.pids.iter().copied());
     let limit = fs::read_to_string(format!("/sys/fs/cgroup{}/memory.max", one.service.cgroup));
     let limit = limit.ok().and_then(|it| it.trim().parse().ok()).unwrap_or(u64::MAX);
     Measure {

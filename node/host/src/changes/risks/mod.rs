@@ -10,7 +10,7 @@ mod boot;
 mod certificates;
 mod growth;
 mod look;
-mod next_start;
+pub(super) mod next_start;
 mod own_tests;
 mod running;
 mod sandbox;

@@ -20,7 +20,7 @@ use serde::de::IgnoredAny;
 use std::sync::Arc;
 use x509_parser::prelude::{FromDer, X509Certificate};
 
-struct ThisHost;
+pub(in crate::changes) struct ThisHost;
 
 impl StartHost for ThisHost {
     fn groups_of(&self, uid: u32) -> Vec<u32> {

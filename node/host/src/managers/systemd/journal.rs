@@ -91,6 +91,11 @@ pub(crate) async fn between(source: &str, since: Timestamp, until: Option<Timest
     read(SEARCH_WITHIN, &Vec::from_iter(all)).await.lines().rev().collect::<Vec<_>>().join("\n")
 }
 
+/// The last lines that fit a match of `journalctl`, with their times.
+pub(crate) async fn end(source: &str, lines: u32) -> String {
+    read(READ_WITHIN, &["--no-hostname", &format!("--lines={lines}"), source]).await
+}
+
 /// The latest entries within this time that fit the matches of `journalctl`.
 pub(crate) async fn entries<T: serde::de::DeserializeOwned>(
     matches: &[&str],

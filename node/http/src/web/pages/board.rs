@@ -1,12 +1,14 @@
 //! The board of the overview: services and sites, the load of hosts, and what no check sees.
 
 use super::{
-    checks,
+    checks, forms,
     history_charts::{Window, with_unit},
+    service::link_to,
     view::{ROWS_MAX, View},
-    widgets::{counted, percent},
+    widgets::{Mark, counted, percent},
 };
 use maud::{Markup, html};
+use node_api::internal::short_name;
 use node_api::views::{
     check_history::outages, discovery::UnwatchedRow, find_peer, services::ServiceRow,
 };
@@ -18,22 +20,101 @@ use protocol::{
 };
 use std::collections::BTreeMap;
 
-pub(super) fn services(view: &View<'_>, all: &[ServiceRow]) -> Markup {
-    let histories: Vec<_> =
-        all.iter().take(ROWS_MAX).map(|service| histories_of(view, service)).collect();
-    let window = Window::fitting(view.period(), view.at, histories.iter().flatten().copied());
-    let healthy = all.iter().filter(|one| one.verdict() == Some(Verdict::Pass)).count();
-    html! {
-        section.board id="board" { @if !all.is_empty() {
-            h2 { a href="/checks" { "Services" } }
-            p.soft { (healthy) " of " (all.len()) " healthy on all their hosts." }
-            table {
-                thead { tr { th { "Service" } th { "Last " (window.in_words()) } th.num { "Response" } } }
-                tbody { @for (service, own) in all.iter().zip(&histories) { (row(view, (service, name_of(service, all)), own, window)) } }
-            }
-            @if all.len() > ROWS_MAX { p.soft { "And " (counted(all.len() - ROWS_MAX, "other service")) "." } }
-        } }
+pub(super) const SEARCH_HINT: &str = "Service, site, project or host";
+
+/// The list of all services, for a mesh with more than the overview has room for.
+pub(super) fn page(view: &View<'_>) -> Markup {
+    let (all, more) = view.paginate(wanted(view));
+    let table = html! { section.board id="board" { (table(view, &all, &all)) (more) } };
+    html! { h1 { "Services" } (forms::search(view, SEARCH_HINT)) (view.live(table)) }
+}
+
+fn wanted(view: &View<'_>) -> Vec<ServiceRow> {
+    let mut all = ServiceRow::all(view.agent);
+    all.retain(|one| {
+        let hosts = one.hosts.iter().map(|it| &it.host);
+        view.is_wanted([&one.name, &one.project].into_iter().chain(hosts))
+    });
+    // Problems keep the order of their severity.
+    all.sort_by_cached_key(|one| match Group::of(one) {
+        Group::Problems => (Group::Problems, String::new()),
+        group @ (Group::Sites | Group::Project(_) | Group::Own | Group::System) => {
+            (group, short_name(&one.name).to_owned())
+        }
+    });
+    all
+}
+
+/// In the order of the board.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Group {
+    Problems,
+    Sites,
+    Project(String),
+    Own,
+    System,
+}
+
+impl Group {
+    fn of(service: &ServiceRow) -> Self {
+        match service {
+            _ if service.verdict() != Some(Verdict::Pass) => Self::Problems,
+            ServiceRow { is_site: true, .. } => Self::Sites,
+            ServiceRow { project, .. } if !project.is_empty() => Self::Project(project.clone()),
+            ServiceRow { is_system: true, .. } => Self::System,
+            _ => Self::Own,
+        }
     }
+
+    fn title(&self) -> String {
+        match self {
+            Self::Problems => "With problems".to_owned(),
+            Self::Sites => "Sites".to_owned(),
+            Self::Project(name) => format!("Project {name}"),
+            Self::Own => "Services".to_owned(),
+            Self::System => "System".to_owned(),
+        }
+    }
+}
+
+/// A search also opens what is folded.
+pub(super) fn services(view: &View<'_>) -> Markup {
+    let (all, is_search) = (wanted(view), !view.query.text("q").is_empty());
+    let (open, folded) =
+        all.split_at(all.partition_point(|one| is_search || Group::of(one) != Group::System));
+    let shown = &open[..open.len().min(ROWS_MAX)];
+    html! {
+        section.board id="board" {
+            (table(view, shown, &all))
+            @if open.len() > shown.len() {
+                p { a href={ "/services" (view.query.link_with(&[])) } { (counted(open.len() - shown.len(), "other service")) } }
+            }
+            @if !folded.is_empty() { details.fresh id="system" {
+                summary { (Mark::Healthy) (counted(folded.len(), "system service")) ", all healthy" }
+                p.chips { @for one in folded.iter().take(ROWS_MAX) {
+                    a href=(link_to(&one.name, "")) { (name_of(one, &all)) }
+                } }
+            } }
+            @if is_search && all.is_empty() { p.soft { "No service matches your search." } }
+        }
+    }
+}
+
+fn table(view: &View<'_>, shown: &[ServiceRow], all: &[ServiceRow]) -> Markup {
+    let rows = Vec::from_iter(shown.iter().map(|one| (one, histories_of(view, one))));
+    let window = Window::fitting(view.period(), view.at, rows.iter().flat_map(|it| &it.1).copied());
+    html! { @if !rows.is_empty() { table {
+        @for (place, rows) in rows.chunk_by(|a, b| Group::of(a.0) == Group::of(b.0)).enumerate() {
+            @let group = Group::of(rows[0].0);
+            tbody.calm[!matches!(group, Group::Problems | Group::Sites)] {
+                tr.group {
+                    th scope="rowgroup" { h2 { (group.title()) } }
+                    td { @if place == 0 { "Last " (window.in_words()) } } td.num { @if place == 0 { "Response" } }
+                }
+                @for (service, own) in rows { (row(view, (service, name_of(service, all)), own, window)) }
+            }
+        }
+    } } }
 }
 
 /// One history for each host that has answered: that of the check that saw most of an outage.
@@ -116,7 +197,6 @@ fn row(
     histories: &[&Excerpt],
     window: Window,
 ) -> Markup {
-    let Some(worst) = service.hosts.first() else { return html! {} };
     let missing = missing_outages(view, service, window);
     let verdicts = merged(histories.iter().flat_map(|one| &one.verdicts).chain(&missing));
     // The time is that of the worst host that has answered.
@@ -130,7 +210,7 @@ fn row(
     html! { tr {
         th scope="row" {
             (checks::mark(service.verdict()))
-            a href={ "/checks/" (worst.check.base()) "?host=" (worst.host) } title=(service.name) { (name) }
+            a href=(link_to(&service.name, "")) title=(service.name) { (name) }
             span.sum.plain { (service.summary()) @if let Some(count) = serving { "; serving on " (count) } }
         }
         td.strip {
@@ -142,7 +222,7 @@ fn row(
 }
 
 /// The load of the hosts that have answered, and what is not watched there.
-pub(super) fn surveys(view: &View<'_>) -> Markup {
+pub(super) fn surveys(view: &View<'_>, is_overview: bool) -> Markup {
     let all =
         view.from_hosts.surveys.iter().map(|(peer, one)| (view.ledger.roster().name(*peer), one));
     let mut all: Vec<_> = all.collect();
@@ -160,12 +240,12 @@ pub(super) fn surveys(view: &View<'_>) -> Markup {
                     @for share in [survey.processor, survey.memory, survey.disk] { td.share { (share.map(gauge).unwrap_or_default()) } }
                 } } }
             } }
-            @if !unwatched.is_empty() {
-                h2 { "Not watched" }
+            @if !unwatched.is_empty() { details.fresh.fold id="unwatched" open[!is_overview] {
+                summary { (counted(unwatched.len(), "thing")) " not watched" }
                 ul.unwatched { @for ((what, command), hosts) in unwatched.iter().take(ROWS_MAX) {
                     li { b { (hosts.join(", ")) } ": " (what) @if !command.is_empty() { code { (command) } } }
                 } }
-            }
+            } }
         }
     }
 }

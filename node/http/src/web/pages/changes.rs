@@ -12,7 +12,7 @@ use std::cmp::Reverse;
 const ENTRIES_MAX: usize = 16;
 
 /// Shows the hosts that have answered, newest first.
-pub(super) fn timeline(view: &View<'_>) -> Markup {
+pub(super) fn timeline(view: &View<'_>, is_folded: bool) -> Markup {
     let surveys = &view.from_hosts.surveys;
     let host =
         |peer| html! { @if surveys.len() > 1 { b { (view.ledger.roster().name(peer)) } ": " } };
@@ -34,11 +34,11 @@ pub(super) fn timeline(view: &View<'_>) -> Markup {
     }));
     entries.sort_by_key(|(at, ..)| Reverse(*at));
     html! {
-        div id="changes" { @if !entries.is_empty() {
-            h2 { "Changes" }
+        div id="changes" { @if let Some((latest, ..)) = entries.first() { details.fresh.fold id="timeline" open[!is_folded] {
+            summary { "Changes, the latest at " (date(*latest)) }
             ol.scenario.dated { @for (at, mark, text) in entries.iter().take(ENTRIES_MAX) {
                 li { span.at { (date(*at)) } (mark) div { (text) } }
             } }
-        } }
+        } } }
     }
 }

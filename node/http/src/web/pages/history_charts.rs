@@ -129,11 +129,32 @@ impl Window {
     }
 
     pub(super) fn small_chart(self, metric: &MetricExcerpt) -> Markup {
-        self.plot(
-            24,
-            &format!("Chart of {}", metric.latest.label),
-            self.line(metric, Scale::of(metric)),
-        )
+        self.line_chart(metric, 24)
+    }
+
+    pub(super) fn line_chart(self, metric: &MetricExcerpt, height: u32) -> Markup {
+        let label = format!("Chart of {}", metric.latest.label);
+        self.plot(height, &label, self.line(metric, Scale::of(metric)))
+    }
+
+    /// Marks the slots from the beginning of each event to its end. Also returns how many are in view.
+    pub(super) fn events(
+        self,
+        title: &str,
+        class: &str,
+        all: &[(Timestamp, Timestamp)],
+    ) -> (usize, Markup) {
+        let place = |at| self.period.place(at, self.now);
+        let shown = all.iter().filter_map(|(from, until)| {
+            let last = place(*until).filter(|it| *it >= self.first)?;
+            Some((place(*from).unwrap_or(0).clamp(self.first, last), last))
+        });
+        let bars = Vec::from_iter(shown.map(|(x, last)| format!("M{x} 0H{}V100H{x}z", last + 1)));
+        let drawing = html! {
+            path.grid d={ "M" (self.first) " 50H" (self.slots()) } {}
+            path.(class) d=(bars.concat()) {}
+        };
+        (bars.len(), self.plot(12, &format!("{title}: {}", bars.len()), drawing))
     }
 
     pub(super) fn chart(self, title: &str, metric: &MetricExcerpt, repairs: &[&Repair]) -> Markup {

@@ -147,8 +147,8 @@ pub(super) fn page(view: &View<'_>, name: &str) -> Result<Markup, ApiError> {
         div.two {
             (head) (view.live(checks(view, peer)))
             div {
-                (view.live(super::board::surveys(view)))
-                (view.live(super::changes::timeline(view)))
+                (view.live(super::board::surveys(view, false)))
+                (view.live(super::changes::timeline(view, false)))
                 div.stop {
                     (view.live(super::coverage::section(view, Some(peer), None)))
                     details { summary { "Labels and facts" } (facts) }

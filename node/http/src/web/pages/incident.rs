@@ -5,12 +5,16 @@ use super::{
     incident_chart::chart,
     incident_lists::{mark_of, open_request, problem, progress},
     runbooks::describe_step,
+    service::link_to,
     view::View,
     widgets::{Mark, clock, date, duration, sentence, with_local_times},
 };
 use crate::{error::ApiError, web::resource::not_found};
 use maud::{Markup, html};
-use node_api::views::{IncidentRow, cause::CauseView};
+use node_api::{
+    internal::{service_of, short_name},
+    views::{IncidentRow, cause::CauseView},
+};
 use protocol::{
     document::Step,
     explain,
@@ -18,6 +22,7 @@ use protocol::{
     types::{
         id::IncidentId,
         outcome::{Outcome, Part},
+        refusal::Refusal,
     },
 };
 
@@ -93,7 +98,9 @@ pub(super) fn page(view: &View<'_>, id: &str) -> Result<Markup, ApiError> {
                             ", revision " (incident.revision)
                         }
                     }
-                    @if let Some(check) = incident.trigger.check() { dt { "Check" } dd { (check) } }
+                    @if let Some(service) = service_of(view.agent, incident) {
+                        dt { "Service" } dd { a href=(link_to(&service, &row.host)) { (short_name(&service)) } }
+                    } @else if let Some(check) = incident.trigger.check() { dt { "Check" } dd { (check) } }
                     dt { "Severity" } dd { (incident.severity.as_str()) }
                     @if let Some(owner) = &incident.owner { dt { "Owner" } dd { (owner) } }
                     dt { "Opened" } dd { (date(row.opened_at)) }
@@ -260,6 +267,15 @@ fn entry(view: &View<'_>, incident: &Incident, line: &TimelineEntry) -> Markup {
     } else if let Fact::Reported(_) | Fact::Called(_) = line.fact {
         // The attempt and the result of the notification say the same.
         return html! {};
+    } else if let Fact::Skipped(place, Refusal::LocalPolicy { .. }) = line.fact
+        && incident.step(place).is_some_and(Step::is_built_in_repair)
+    {
+        // A recipe has steps for many faults, and this one was for another.
+        return html! {};
+    } else if let Fact::Held(Refusal::AwaitingApproval { step, .. }) = line.fact
+        && let Some(step) = incident.step(step)
+    {
+        (Mark::OnHold, html! { p { "Asked whether to run “" (step.name) "”" } })
     } else if line.fact == Fact::EvidenceTaken {
         (Mark::Off, html! { p { "Evidence saved" } })
     } else {
@@ -283,18 +299,14 @@ fn entry(view: &View<'_>, incident: &Incident, line: &TimelineEntry) -> Markup {
 }
 
 fn attempt(view: &View<'_>, incident: &Incident, attempt: &Attempt) -> (Mark, Markup) {
+    let output = attempt.report.as_ref().filter(|_| attempt.outcome() == Some(Outcome::Failed));
+    if let Some(why) = output.and_then(|it| explain::cause::why_declined(&it.output)) {
+        return (Mark::Off, html! { p { "Left alone, because " (why) } });
+    }
     let (mark, result) = match attempt.outcome() {
         None => (Mark::Running, "is running"),
         Some(_) if incident.was_helped_by(attempt) => (Mark::Good, "helped"),
         Some(Outcome::Succeeded) => (Mark::Off, "ran"),
-        Some(Outcome::Failed)
-            if attempt
-                .report
-                .as_ref()
-                .is_some_and(|it| explain::cause::why_declined(&it.output).is_some()) =>
-        {
-            (Mark::Off, "did nothing")
-        }
         Some(Outcome::Failed) => (Mark::Down, "failed"),
         Some(Outcome::TimedOut) => (Mark::Down, "timed out"),
         Some(Outcome::Refused) => (Mark::OnHold, "was refused"),

@@ -1,7 +1,8 @@
 //! The web pages, rendered on the server. `maud` escapes every value.
 //!
-//! `frame` surrounds each page. `widgets`, `forms`, `board`, `incident_lists`, `incident_chart` and
-//! `history_charts` are shared parts, and `breakdown` belongs to the history. All other files are pages.
+//! `frame` surrounds each page. `widgets`, `forms`, `board`, `risks`, `incident_lists`, `incident_chart` and
+//! `history_charts` are shared parts. `breakdown` belongs to the history, and `service_chart` to a service.
+//! All other files are pages.
 
 mod board;
 mod breakdown;
@@ -19,7 +20,10 @@ mod incident_chart;
 mod incident_lists;
 mod jobs;
 mod overview;
+mod risks;
 mod runbooks;
+mod service;
+mod service_chart;
 mod start;
 #[cfg(test)]
 mod tests;
@@ -62,11 +66,14 @@ pub(super) fn render(
     let view = View::new(agent, now, uri, from_hosts);
     let path: Vec<&str> = uri.path().split('/').skip(1).collect();
     let is_new = is_empty(agent) && view.status.incidents.open == 0;
+    let service = view.query.text("name").to_owned();
     let (title, main) = match path[..] {
         [""] if is_new => ("First steps", start::first_steps(&view, &from_hosts.services)),
         ["checks"] => ("Checks", checks::list(&view)),
         ["checks", name] => (name, checks::page(&view, name)?),
         [""] => ("Overview", overview::page(&view)),
+        ["services"] if service.is_empty() => ("Services", board::page(&view)),
+        ["services"] => (node_api::internal::short_name(&service), service::page(&view)?),
         ["hosts"] => ("Hosts", hosts::list(&view)),
         ["hosts", name] => (name, hosts::page(&view, name)?),
         ["runbooks"] => ("Runbooks", runbooks::list(&view)),

@@ -4,11 +4,15 @@ use super::{
     board, forms,
     hosts::{MarkedHost, marked_hosts},
     incident_lists::{mark_of, open_list, past_list, row},
+    risks,
     view::{ROWS_MAX, View},
     widgets::{Mark, counted, day_strip, legend, sentence},
 };
 use maud::{Markup, html};
-use node_api::views::{Health, PeerRow, PeerState, services::ServiceRow};
+use node_api::{
+    internal::RiskRow,
+    views::{Health, PeerRow, PeerState},
+};
 use protocol::{explain::why_not::Reason, internal::leading_incident, ledger::incident::Incident};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,19 +22,24 @@ const SMALL_MESH: usize = 60;
 /// How many hosts of a zone keep their names in a large mesh.
 const NAMED_MAX: usize = 12;
 
+/// A phone has no room for more.
+const PAST_INCIDENTS_MAX: usize = 2;
+
 pub(super) fn page(view: &View<'_>) -> Markup {
     let hosts = marked_hosts(view);
     html! {
         div.over.large[hosts.len() > SMALL_MESH] {
             div {
                 (view.live(problems(view, &hosts)))
-                (view.live(board::services(view, &ServiceRow::all(view.agent))))
+                (view.live(risks::section(&RiskRow::all(view.agent), true)))
+                (forms::search(view, board::SEARCH_HINT))
+                (view.live(board::services(view)))
             }
             section.hosts {
                 h2 { a href="/hosts" { "Hosts" } }
-                (view.live(map(&hosts)))
-                (view.live(board::surveys(view)))
-                (view.live(super::changes::timeline(view)))
+                (view.live(map(view, &hosts)))
+                (view.live(board::surveys(view, true)))
+                (view.live(super::changes::timeline(view, true)))
                 div.stop { (forms::freeze()) (forms::maintenance("")) }
             }
             (view.live(last_day(view)))
@@ -138,7 +147,10 @@ fn unreported(view: &View<'_>) -> Vec<Markup> {
     rows.take(ROWS_MAX).collect()
 }
 
-fn map(hosts: &[MarkedHost<'_>]) -> Markup {
+fn map(view: &View<'_>, hosts: &[MarkedHost<'_>]) -> Markup {
+    let is_search = !view.query.text("q").is_empty();
+    let hosts =
+        Vec::from_iter(hosts.iter().filter(|it| !is_search || view.is_wanted([&it.row.name])));
     let is_small = hosts.len() <= SMALL_MESH;
     let mut zones: BTreeMap<&str, Vec<&MarkedHost<'_>>> = BTreeMap::new();
     for host in hosts {
@@ -190,7 +202,7 @@ fn last_day(view: &View<'_>) -> Markup {
                 (legend())
                 (day_strip(view.at, incidents()))
                 p.axis.soft { span { "24 hours ago" } span { "now" } }
-                (past_list(view, incidents().filter(|one| one.state.is_over()).take(5)))
+                (past_list(view, incidents().filter(|one| one.state.is_over()).take(PAST_INCIDENTS_MAX)))
             }
             p { a href="/incidents" { "All incidents" } }
         }

@@ -1,0 +1,160 @@
+//! Asks the host of a service for what its page shows, and answers such questions.
+
+use crate::{cluster::peer_client, context::Daemon, history::queries, outgoing};
+use futures::future::join_all;
+use node_api::{
+    Exit, Failure,
+    internal::{
+        ChosenService, DescribeRequest, LogEnd, NewRequest, NewResponse, ReadLogRequest,
+        ServiceAnswers, ServiceView, checks_of,
+    },
+    views::services::states_on,
+};
+use node_host::internal::{ServiceDescription, describe_service, logs_of_service};
+use protocol::{
+    document::redaction::Redaction,
+    history::{Excerpt, Period},
+    internal::{Envelope, SignedLogRequest},
+    types::{id::PeerId, operators::Scope},
+};
+use std::{collections::BTreeSet, time::Duration};
+
+const ANSWER_WITHIN: Duration = Duration::from_secs(10);
+const CHECKS_MAX: usize = 8;
+const LOG_LINES: usize = 30;
+const LINE_BYTES_MAX: usize = 500;
+
+/// A request must not name any unit or container, but only one that is watched here.
+fn check_watched(daemon: &Daemon, name: &str) -> Result<(), String> {
+    let is_watched = states_on(&daemon.agent(), daemon.me).iter().any(|it| it.0 == name);
+    is_watched.then_some(()).ok_or_else(|| "this host doesn't watch that service".to_owned())
+}
+
+pub(crate) async fn own_description(
+    daemon: &Daemon,
+    name: &str,
+) -> Result<ServiceDescription, String> {
+    check_watched(daemon, name)?;
+    // One at a time, so that requests can't overload the host.
+    let _turn = daemon.checks.discovery.description_turn.lock().await;
+    let mut found = describe_service(&daemon.host.changes, &daemon.host.facts, name).await?;
+    let titles = found.changes.iter_mut().map(|it| &mut it.title);
+    for text in titles.chain(found.gaps.iter_mut().flatten()).chain([&mut found.version]) {
+        *text = outgoing::redacted(daemon, text).into();
+    }
+    Ok(found)
+}
+
+async fn description(
+    daemon: &Daemon,
+    peer: PeerId,
+    name: &str,
+) -> Result<ServiceDescription, Failure> {
+    if peer == daemon.me {
+        return Box::pin(own_description(daemon, name)).await.map_err(Failure::unavailable);
+    }
+    let request = Envelope::New(NewRequest::Describe(DescribeRequest { service: name.to_owned() }));
+    let answer = peer_client::ask_any(daemon, peer, &request, ANSWER_WITHIN).await?;
+    let Envelope::New(NewResponse::Describe(found)) = answer else {
+        return Err(peer_client::unexpected());
+    };
+    Ok(*found)
+}
+
+async fn histories(
+    daemon: &Daemon,
+    (peer, name): (PeerId, &str),
+    period: Period,
+) -> Result<Vec<Excerpt>, Failure> {
+    let checks = checks_of(&daemon.agent(), peer, name).into_iter().take(CHECKS_MAX);
+    let all = join_all(checks.map(|check| queries::of_host(daemon, peer, Some(check), period)));
+    Ok(all.await.into_iter().collect::<Result<Vec<_>, _>>()?.concat())
+}
+
+pub(crate) async fn answers(
+    daemon: &Daemon,
+    (peer, name): (PeerId, &str),
+    period: Period,
+) -> ServiceAnswers {
+    let mut found = ServiceAnswers::default();
+    let asking = async {
+        if daemon.agent().view().is_alive(peer) == Some(false) {
+            return Err(Failure::unavailable("its host doesn't answer"));
+        }
+        found.histories = histories(daemon, (peer, name), period).await?;
+        found.description = description(daemon, peer, name).await?;
+        if let Some(site) = found.description.sites.first() {
+            found.of_site = histories(daemon, (peer, site), period).await?;
+        }
+        Ok(())
+    };
+    let problem = asking.await.err().map(|failure| failure.message);
+    ServiceAnswers { problem, ..found }
+}
+
+/// `hearten status SERVICE`.
+pub(crate) async fn view(
+    daemon: &Daemon,
+    (name, host): (&str, Option<&str>),
+    period: Period,
+) -> Result<ServiceView, Failure> {
+    daemon.need_whole_ledger().await?;
+    daemon.cluster.health.refresh().await;
+    let chosen = ChosenService::find(&daemon.agent(), name, host, Some(daemon.me))?;
+    let answers = answers(daemon, (chosen.peer, &chosen.row.name), period).await;
+    let now = daemon.log_now();
+    Ok(ServiceView::of(&daemon.agent(), &chosen, &answers, (period, now)))
+}
+
+/// It hides what evidence would hide, with the patterns of all runbooks.
+pub(crate) async fn own_log(daemon: &Daemon, name: &str) -> Result<Vec<LogEnd>, String> {
+    check_watched(daemon, name)?;
+    let patterns = {
+        let agent = daemon.agent();
+        let items = agent.ledger().documents().runbooks().flat_map(|it| &it.evidence);
+        BTreeSet::from_iter(items.flat_map(|item| item.redact.clone()))
+    };
+    let mask = outgoing::mask_for(daemon, vec![name.to_owned()]).await?;
+    let mask = mask.with_patterns(Redaction::new(&Vec::from_iter(patterns))?);
+    let end = |(source, text): (String, String)| {
+        let text = mask.redact_log(&text);
+        let lines =
+            Vec::from_iter(text.lines().map(|it| &it[..it.floor_char_boundary(LINE_BYTES_MAX)]));
+        LogEnd { source, text: lines[lines.len().saturating_sub(LOG_LINES)..].join("\n") }
+    };
+    Ok(logs_of_service(&daemon.host.changes, name).await?.into_iter().map(end).collect())
+}
+
+/// Answers the host on which an operator works.
+pub(crate) async fn hand_out_log(
+    daemon: &Daemon,
+    reader: PeerId,
+    signed: &SignedLogRequest,
+) -> Result<Vec<LogEnd>, Failure> {
+    let (trust, labels) = (daemon.trust.chain(), Scope(daemon.agent().context().labels()));
+    let host = daemon.agent().ledger().roster().name(reader);
+    if let Err(denied) = signed.verify(&trust, (daemon.me, &labels), reader, daemon.log_now()) {
+        daemon.reject("log", &host, &denied.to_string());
+        return Err(Failure::new(Exit::NotAllowed, denied.to_string()));
+    }
+    let signer = daemon.agent().ledger().mesh().map(|it| it.signer(signed.signature.key).name);
+    let service = &signed.request.service;
+    tracing::info!(?service, operator = signer, %host, "an operator reads a log");
+    Box::pin(own_log(daemon, service)).await.map_err(|why| Failure::new(Exit::Failed, why))
+}
+
+pub(crate) async fn read_log(
+    daemon: &Daemon,
+    signed: SignedLogRequest,
+) -> Result<Vec<LogEnd>, Failure> {
+    let host = signed.request.host;
+    if host == daemon.me {
+        return hand_out_log(daemon, daemon.me, &signed).await;
+    }
+    let request = Envelope::New(NewRequest::ReadLog(ReadLogRequest { signed: Some(signed) }));
+    let answer = peer_client::ask_any(daemon, host, &request, ANSWER_WITHIN).await?;
+    let Envelope::New(NewResponse::ReadLog(found)) = answer else {
+        return Err(peer_client::unexpected());
+    };
+    Ok(found.logs)
+}
