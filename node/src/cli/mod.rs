@@ -81,6 +81,7 @@ mod settling;
 mod setup;
 mod signing;
 mod standing_approvals;
+mod stats;
 mod status;
 mod step_processes;
 mod streams;
@@ -102,16 +103,12 @@ use arguments::{
     AgentlessCommand, AlertCommand, CheckCommand, Cli, Command, DebugCommand, DocumentCommand,
     HostCommand, IncidentCommand, JobCommand, MaintenanceCommand, OperatorCommand, RunbookCommand,
     StreamCommand, TokenCommand,
-    later::{Later, LaterStatsOptions, LaterUpOptions},
+    later::{Later, LaterUpOptions},
     later_commands::{self, HoldCommand, LaterCommand, UnwatchOptions, WatchOptions},
 };
 use clap::FromArgMatches;
 use failures::failure;
-use format::table::cells;
-use node_api::{
-    Exit, Failure, Query, Request,
-    views::{CountersView, StatsRow},
-};
+use node_api::{Exit, Failure, Query, Request, views::CountersView};
 use node_daemon::logging::{self, LogFormat};
 use node_host::{process::watchdog, steps::launcher};
 use protocol::{
@@ -335,18 +332,8 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
                 operator_commands::close(session, id, reason, key)?;
             }
         },
-        Command::Stats { by, days, shown }
-            if session.later.options::<LaterStatsOptions>().letter =>
-        {
-            risks::letter(session, Query::Stats { by, days }, shown)?;
-        }
         Command::Stats { by, days, shown } => {
-            session.list(
-                Query::Stats { by, days },
-                shown,
-                "no incidents in this time",
-                |row: &StatsRow| cells!(row: name, count, helped, notified, mean, last),
-            )?;
+            stats::show(session, Query::Stats { by, days }, shown)?
         }
         Command::Audit(options) => audit::run(session, options)?,
         Command::Explain(options) => incidents::why_not(session, options)?,

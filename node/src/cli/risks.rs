@@ -1,4 +1,4 @@
-//! Shows the risks in `hearten doctor` and `discover`, and prints the weekly letter.
+//! Shows the risks in `hearten doctor` and `discover`.
 
 use super::{
     arguments::common::Shown,
@@ -65,13 +65,4 @@ pub(super) fn text(RisksView { risks, unchecked }: &RisksView) -> String {
         unchecked.iter().map(|it| table::wrapped(&table::one_line(it), "unchecked  ", &margin));
     let rest = rest(risks.len(), "risk", "`hearten doctor --json` lists all");
     risks.iter().take(ROWS_MAX).map(risk).chain([rest]).chain(unchecked).collect()
-}
-
-pub(super) fn letter(session: &Session, query: Query, shown: Shown) -> Result<(), Failure> {
-    let answer = session.ask(query)?;
-    let too_old = || Failure::new(Exit::Conflict, "this agent writes no letter: upgrade it first");
-    let letter = answer["letter"].as_str().ok_or_else(too_old)?;
-    format::show(shown, &json!({ "schema": SCHEMA, "letter": letter }), || {
-        table::indented(letter, "")
-    })
 }
