@@ -19,6 +19,8 @@ use protocol::record::pause::{Pause, PauseSource};
 use protocol::{
     codec,
     document::bundle::Bundle,
+    history::Period,
+    internal::{LogRequest, PauseChange, SignedLogRequest},
     record::{
         evidence_request::EvidenceRequest,
         operator_command::{Action, Order},
@@ -127,6 +129,15 @@ fn request(call: &Call, host: &Host, key: &SigningKey) -> Result<Request> {
     Ok(request)
 }
 
+fn log_request(host: &Host, key: &SigningKey) -> Result<HostRequest> {
+    let view: MeshView = serde_json::from_value(control::call(&host.data, &Query::Mesh.into())?)?;
+    let (mesh, expires) = (view.chain.mesh_id(), view.now.plus(Duration::from_secs(60)));
+    let request =
+        LogRequest { mesh, host: view.host, service: String::new(), reader: view.host, expires };
+    let signature = unlocked(key).sign(&request.signed_bytes())?;
+    Ok(HostRequest::ReadLog(SignedLogRequest { request, signature }))
+}
+
 fn unlocked(key: &SigningKey) -> OperatorKey {
     OperatorKey::unlocked("a key of the test".as_ref(), key.clone())
 }
@@ -201,7 +212,11 @@ fn signed_calls_accept_only_the_roles_in_the_table() -> Result<()> {
         }
         for call in table::CALLS.iter().filter(|call| call.interface != Interface::Remote) {
             let Who::Operator(needed) = call.who else { continue };
-            let answer = match control::call(&host.data, &request(call, host, &key)?) {
+            let answer = match call.name {
+                "ReadLog" => node_api::client::call_host(&host.data, &log_request(host, &key)?),
+                _ => control::call(&host.data, &request(call, host, &key)?),
+            };
+            let answer = match answer {
                 Err(failure) if failure.exit_code == Exit::NotAllowed => Err(failure.message),
                 Err(failure) if failure.message.contains("0 of 1 valid signatures") => {
                     Err(failure.message)
@@ -265,15 +280,22 @@ fn remote_calls_accept_only_the_roles_in_the_table() -> Result<()> {
 /// A remote call has no form for these.
 fn host_request(call: &Call) -> Option<HostRequest> {
     let (lasts, timeout, except) = Default::default();
+    let pause = Pause {
+        source: PauseSource::Manual,
+        lasts: Duration::ZERO,
+        reason: String::new(),
+        except: None,
+    };
+    let (caller, is_quiet, ends_all) = Default::default();
     let all = [
         HostRequest::OwnHolds,
         HostRequest::UpdateTurn { marker: "/".into() },
-        HostRequest::PauseQuietly(Pause {
-            source: PauseSource::Manual,
-            lasts: Duration::ZERO,
-            reason: String::new(),
-            except: None,
-        }),
+        HostRequest::PauseQuietly(pause.clone()),
+        HostRequest::ChangePause(PauseChange { pause, is_quiet, caller, ends_all }),
+        HostRequest::Risks,
+        HostRequest::Service { name: String::new(), host: None, period: Period::Day },
+        HostRequest::OwnLog { service: String::new() },
+        HostRequest::ReadLog(sample().ok()?),
         HostRequest::Settle { lasts, timeout, except },
         HostRequest::PreviewUndo(Default::default()),
         HostRequest::Undo { request: Default::default(), change: String::new() },
@@ -333,6 +355,8 @@ fn agent_accepts_only_the_hosts_in_the_table() -> Result<()> {
                     NewRequest::Inviting(Default::default()),
                     NewRequest::Compare(Default::default()),
                     NewRequest::TakeTurn(Default::default()),
+                    NewRequest::Describe(Default::default()),
+                    NewRequest::ReadLog(Default::default()),
                 ];
                 let new = new.into_iter().map(AnyRequest::New).find(|one| one.call() == *call);
                 let request = new.or_else(|| variant::<Ask>(call.name).ok().map(AnyRequest::from));

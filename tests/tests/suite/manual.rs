@@ -15,7 +15,7 @@ use std::{
 use tests::{Hook, Host, Mesh, hearten, parts::free_port, until};
 
 /// Commands that other tests run, because they wait for a person, or change hosts or keys.
-const ELSEWHERE: [&str; 24] = [
+const ELSEWHERE: [&str; 26] = [
     // `mesh_secrets.rs`, `onboarding.rs` and the fleet
     "secret",
     "notifier add",
@@ -23,6 +23,8 @@ const ELSEWHERE: [&str; 24] = [
     "hold lift",
     "undo",
     "status --wait",
+    "status nginx",
+    "doctor --before-reboot",
     "discover",
     "watch",
     "test services.toml",
@@ -119,7 +121,9 @@ fn examples(block: &str) -> Vec<Example> {
     let mut found: Vec<Example> = Vec::new();
     for text in block.lines() {
         let command = text.split_once("$ ").or_else(|| text.split_once("# "));
-        if let Some((prompt, line)) = command.filter(|(host, _)| !host.contains(' ')).map(own) {
+        if let Some((prompt, line)) =
+            command.filter(|(host, _)| !host.contains([' ', '+'])).map(own)
+        {
             found.push(Example { prompt, line, shown: String::new() });
         } else if let Some(last) = found.last_mut() {
             last.shown.extend([text, "\n"]);

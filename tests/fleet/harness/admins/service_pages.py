@@ -70,7 +70,8 @@ def one_service(scene, admin, other):
 def pages_on_a_phone(scene, admin, *others):
     """Three hosts with 30 services fit two screens. With $HEARTEN_SCREENSHOTS, it keeps a picture of each page there."""
     hosts, heights = [admin, *others], {}
-    names = "billing mailer search thumbnails importer exporter webhooks reports chat feeds invoices orders payments stock".split()
+    names = ["billing", "mailer", "search", "thumbnails", "importer", "exporter", "webhooks", "reports", "chat", "feeds", "invoices",
+             "orders", "payments", "stock"]
     for place, name in enumerate(names + [f"{name}-worker" for name in names[:11]]):
         application(hosts[place % 3], name, "exec sleep infinity", "Restart=on-failure")
     till(admin)
