@@ -1,11 +1,15 @@
 //! Every job has a deadline, also if its schedule gives none.
 
 use crate::common::{
-    calls::notifier,
+    calls::{notifier, order},
     driver::Driver,
+    id,
     jobs::{declared, job, ping, wait},
 };
-use protocol::types::{job::Signal, time::Timestamp};
+use protocol::{
+    record::operator_command::Action,
+    types::{job::Signal, time::Timestamp},
+};
 use std::time::Duration;
 
 const DAY: Duration = Duration::from_secs(86_400);
@@ -60,4 +64,32 @@ fn older_format_waits_for_a_learning_job_as_its_release_does() {
         driver.ledger.whole().expect("it is whole").job_store().deadline(job(&driver)),
         None
     );
+}
+
+/// Removes the host of the first incident, and returns the number of open ones.
+fn open_after_removal(keys: &str, host: u64) -> (Driver, usize) {
+    let check =
+        format!("[[check]]\nname = 'work'\njob = 'work'\nperiod = '1m'\ngrace = '1m'\n{keys}");
+    let mut driver = Driver::newest(4, &format!("{check}\n{}", notifier("ops", "")));
+    driver.elect(3);
+    wait(&mut driver, 300);
+    assert_eq!(driver.incident().peer, id(host));
+    order(&mut driver, Action::RemovePeer { peer: id(host) });
+    wait(&mut driver, 300);
+    let open = driver.ledger.open_incidents().filter(|it| it.trigger.job().is_some()).count();
+    (driver, open)
+}
+
+#[test]
+fn job_of_a_removed_host_is_reported_again_only_after_it_has_run_elsewhere() {
+    let (mut driver, open) = open_after_removal("host = 'web-2'", 2);
+    assert_eq!(open, 0, "{:?}", driver.messages());
+    ping(&mut driver, "work", Signal::Success);
+    wait(&mut driver, 300);
+    assert_eq!(driver.ledger.open_incidents().filter(|it| it.trigger.job().is_some()).count(), 1);
+}
+
+#[test]
+fn job_stays_missed_if_the_host_that_stood_in_for_it_is_removed() {
+    assert_eq!(open_after_removal("", 1).1, 1);
 }

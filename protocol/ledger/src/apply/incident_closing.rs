@@ -77,10 +77,13 @@ pub(crate) fn resolve(
         ledger.incidents.memory.helped(&key, id);
         repair_results::rules::count_helpful(ledger, id, context.at);
     }
-    // If the job still has the problem, it has to be reported again.
+    // If the job still has the problem, it has to be reported again. But who removes its host knows why it is missed.
     let trigger = ledger.incidents.all.get(&id).map(|incident| incident.trigger.clone());
     if let Some(trigger) = trigger {
-        jobs::apply::notify_of_job(ledger, &trigger, Telling::Anew);
+        let is_known = ledger.format >= since::TRUE_MESSAGES
+            && jobs::apply::has_lost_own_host(ledger, &trigger, peer);
+        let telling = if is_known { Telling::Closed } else { Telling::Anew };
+        jobs::apply::notify_of_job(ledger, &trigger, telling);
     }
     Ok(Effect::Done)
 }

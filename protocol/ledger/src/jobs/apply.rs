@@ -17,8 +17,8 @@ use crate::{
 use protocol_documents::{Jobs, spec::ProbeSpec};
 use protocol_records::{Silence, Trigger};
 use protocol_types::{
-    id::{IncidentId, Name},
-    job::{JobEvent, JobRef, Ping, Signal},
+    id::{IncidentId, Name, PeerId},
+    job::{JobEvent, JobRef, Ping, Signal, is_host},
     refusal::Refusal,
     time::format_span,
 };
@@ -117,6 +117,16 @@ pub(crate) fn job_is_due(ledger: &Ledger, trigger: &Trigger) -> Result<(), Refus
             not(format!("job \"{job}\" does not have this problem, or it was reported already"))
         }
     }
+}
+
+/// Whether `peer` was the host of this job, and was removed. Other hosts only stand in for a job.
+pub(crate) fn has_lost_own_host(ledger: &Ledger, trigger: &Trigger, peer: PeerId) -> bool {
+    let job = trigger.job().and_then(|name| ledger.job_store.named(name));
+    let former =
+        ledger.roster.current_or_former(peer).filter(|_| ledger.roster.member(peer).is_none());
+    job.and_then(|job| job.labels.get("host"))
+        .zip(former)
+        .is_some_and(|(host, it)| is_host(host, it))
 }
 
 /// Records what happened to this check's report of a job's problem.
