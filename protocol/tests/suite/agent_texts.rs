@@ -42,20 +42,65 @@ fn read(driver: &Driver, subject: &str) -> Vec<String> {
     all.into_iter().map(|message| message.text).collect()
 }
 
-#[test]
-fn lack_of_memory_is_not_named_after_its_check() {
-    let check = "[[check]]\nname = 'ram'\nmemory = { fail = 95 }\nevery = '1s'\n";
+/// The titles of the alarm and the all-clear, for a check that fails with this result.
+fn titles(keys: &str, result: &str) -> Vec<String> {
+    let check = format!("[[check]]\nname = 'own'\n{keys}\nevery = '1s'\n");
     let mut driver = Driver::newest(3, &format!("{check}{}", notifier("ops", "")));
+    driver.host(2).summaries.insert("own".to_owned(), result.to_owned());
     for verdict in [Verdict::Pass, Verdict::Fail, Verdict::Pass] {
         driver.host(2).verdict = verdict;
         driver.pass(120_000);
     }
-    let texts = read(&driver, "memory");
-    assert!(texts[0].starts_with("memory is running out on web-2"), "{texts:?}");
-    assert!(texts[1].starts_with("there is enough memory again on web-2"), "{texts:?}");
+    messages(&driver).into_iter().map(|it| it.title).collect()
+}
+
+#[test]
+fn problems_of_recipes_are_not_named_after_their_checks() {
+    let expiry = "/etc/letsencrypt/live/shop.example/cert.pem expires in less than 3 days";
+    let renewed = "/etc/letsencrypt/live/shop.example/cert.pem is fine again";
+    for (keys, words) in [
+        ("memory = { fail = 95 }", ["memory is running out", "there is enough memory again"]),
+        (
+            "smart = '/dev/sda'",
+            ["the drive /dev/sda reports a problem", "the drive /dev/sda is fine again"],
+        ),
+        ("unit = 'dump.timer'", ["dump.timer doesn't start its job", "dump.timer is active again"]),
+        (
+            "guard = 'updates'",
+            [
+                "the guard against bad updates doesn't work",
+                "the guard against bad updates works again",
+            ],
+        ),
+        ("command = 'openssl'", [expiry, renewed]),
+    ] {
+        assert_eq!(titles(keys, expiry), words.map(|it| format!("{it} on web-2")), "{keys}");
+    }
+}
+
+#[test]
+fn error_that_begins_with_a_path_is_no_title() {
+    assert_eq!(
+        titles("command = 'x'", "/bin/sh: 1: x: not found")[0],
+        "web-2: check \"own\" fails"
+    );
 }
 
 const CHECK: &str = "check \"web\"";
+
+#[test]
+fn step_that_did_nothing_is_not_named() {
+    let mut driver = mesh(&step("look"));
+    driver.effects.insert("look".to_owned(), Effect::Declines);
+    driver.fails(2);
+    driver.until("handed over", |driver| state(driver) == Some(IncidentState::HandedOver));
+    let text = read(&driver, CHECK).remove(0);
+    assert!(
+        text.contains(" Hearten has left it alone, because a person has to renew it."),
+        "{text}"
+    );
+    assert!(!text.contains("look"), "{text}");
+}
 
 #[test]
 fn notification_says_what_was_tried_and_why_it_did_not_help() {

@@ -1,5 +1,6 @@
 //! Says what an incident means for the users of a service, such as "shop.example is down".
 
+use super::probe_wording::Wording;
 use crate::{
     agent::context::AgentContext,
     document::spec::ProbeSpec,
@@ -64,31 +65,42 @@ impl AgentContext {
             };
             return Some(format!("job \"{name}\" {state}"));
         }
-        // A result such as "/var is 99 % full" says it best.
-        let Trigger::Check { check, summary, verdict, .. } = &incident.trigger else { return None };
-        if *verdict == Verdict::Fail
-            && let Some(spec) = self.ledger.check_spec_for(incident.peer, check)
-            && matches!(spec.probe, ProbeSpec::Memory(_))
-        {
-            return Some("memory is running out".to_owned());
+        let Trigger::Check { check, verdict, .. } = &incident.trigger else { return None };
+        let probe = &self.ledger.check_spec_for(incident.peer, check)?.probe;
+        if let Some(words) = Wording::of(probe).filter(|_| *verdict == Verdict::Fail) {
+            return Some(words.problem);
         }
-        let result = cause::redacted(incident, summary);
-        let is_title = result.starts_with(&format!("{} ", check.item()?)) && fits(&result);
-        (quotes && is_title).then_some(result)
+        self.result_as_title(incident).map(|(_, result)| result).filter(|_| quotes)
     }
 
-    /// `None` unless the memory or a disk was short, and its check passes now.
-    pub(super) fn end_of_shortage(&self, incident: &Incident) -> Option<String> {
+    /// A result such as "/var is 99 % full" says it best. Returns its subject, and the result.
+    fn result_as_title(&self, incident: &Incident) -> Option<(String, String)> {
+        let Trigger::Check { check, summary, .. } = &incident.trigger else { return None };
+        let result = cause::redacted(incident, summary);
+        let probe = &self.ledger.check_spec_for(incident.peer, check)?.probe;
+        // "/bin/sh: not found" is an error, and no statement about that file.
+        let path = result.split(' ').next().filter(|it| {
+            matches!(probe, ProbeSpec::Command(_)) && it.starts_with('/') && !it.ends_with(':')
+        });
+        let subject = check.item().or(path)?;
+        let statement = result.strip_prefix(subject)?.strip_prefix(' ')?;
+        let is_short = fits(&result) || (path.is_some() && fits(subject) && fits(statement));
+        is_short.then(|| (subject.to_owned(), result.clone()))
+    }
+
+    /// The end of a problem that is no service's. `None` unless its check had failed, and passes now.
+    pub(super) fn other_recovery_of(&self, incident: &Incident, quotes: bool) -> Option<String> {
         let Trigger::Check { check, verdict: Verdict::Fail, .. } = &incident.trigger else {
             return None;
         };
         let probe = &self.ledger.check_spec_for(incident.peer, check)?.probe;
-        let words = if let ProbeSpec::Memory(_) = probe {
-            "there is enough memory again".to_owned()
-        } else {
-            let path = check.item().filter(|it| fits(it) && matches!(probe, ProbeSpec::Disk(_)))?;
-            format!("{path} is fine again")
+        let subject = match probe {
+            ProbeSpec::Disk(_) => check.item().filter(|it| fits(it)).map(str::to_owned),
+            ProbeSpec::Command(_) if quotes => self.result_as_title(incident).map(|(it, _)| it),
+            _ => None,
         };
+        let words = Wording::of(probe).map(|it| it.recovery);
+        let words = words.or_else(|| Some(format!("{} is fine again", subject?)))?;
         (self.view.check(incident.peer, check)?.verdict == Verdict::Pass).then_some(words)
     }
 

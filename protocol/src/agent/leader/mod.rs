@@ -35,6 +35,7 @@ mod notification_quotes;
 pub(super) mod notification_text;
 mod notifications;
 pub(crate) mod outages;
+mod probe_wording;
 pub(super) mod proposals;
 mod recovery;
 mod remote_checks;

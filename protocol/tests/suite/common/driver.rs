@@ -34,6 +34,8 @@ pub(crate) enum Effect {
     InVain,
     /// Exits with 1.
     Fails,
+    /// Exits with 1, and says that it has done nothing.
+    Declines,
     /// Never ends.
     Hangs,
     /// Exits with 0 and fixes all problems on all hosts.

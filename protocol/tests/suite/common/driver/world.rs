@@ -203,7 +203,7 @@ impl Driver {
         let target = order.variables["HEARTEN_HOST"].clone();
         let outcome = match effect {
             Effect::Hangs => return None,
-            Effect::Fails => Outcome::Failed,
+            Effect::Fails | Effect::Declines => Outcome::Failed,
             Effect::InVain => Outcome::Succeeded,
             Effect::HealsAll => {
                 for host in self.hosts.values_mut() {
@@ -221,7 +221,11 @@ impl Driver {
                 Outcome::Succeeded
             }
         };
-        let output = if outcome == Outcome::Failed { "no space left on device" } else { "" };
+        let output = match effect {
+            Effect::Fails => "no space left on device",
+            Effect::Declines => "left alone: a person has to renew it",
+            _ => "",
+        };
         let finished_at = Timestamp::from_millis(self.now);
         let report = AttemptReport {
             outcome,
