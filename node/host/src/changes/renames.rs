@@ -31,16 +31,22 @@ pub(super) fn find(path: &str, before: &State, at: Timestamp) -> Option<State> {
             && file.modified().is_ok_and(|written| written < changed_at(file));
         is_older && if before.inode == 0 { is_moved } else { file.ino() == before.inode }
     };
+    // Mounts, subvolumes and the layers of an overlay count their inodes apart, so a number can occur twice.
+    let device = path.parent()?.metadata().ok()?.dev();
     let entries = fs::read_dir(path.parent()?).ok()?.flatten().take(ENTRIES_MAX);
-    let all = entries.filter_map(|it| Some((it.path(), it.metadata().ok().filter(is_it)?)));
-    let [(other, file)] = <[_; 1]>::try_from(Vec::from_iter(all)).ok()?;
-    let state = scan::read(&other, &file, !before.content.is_empty()).0;
+    let all = entries.filter_map(|entry| {
+        let file =
+            entry.metadata().ok().filter(|it| is_it(it) && (!it.is_dir() || it.dev() == device))?;
+        let state = scan::read(&entry.path(), &file, !before.content.is_empty()).0;
+        let is_same = before.inode == 0 || State::is_same(Some(before), Some(&state));
+        is_same.then(|| (entry.path(), file, state))
+    });
+    let [(other, file, state)] = <[_; 1]>::try_from(Vec::from_iter(all)).ok()?;
     let other_name = other.file_name()?.to_str()?.to_owned();
-    let is_same = before.inode == 0 || State::is_same(Some(before), Some(&state));
     // No content is written, so none needs a copy.
     let kind = if file.is_dir() { Kind::Folder } else { state.kind };
     let state = State { kind, content: String::new(), attributes: None, other_name, ..state };
-    (is_same && other != path && kind != Kind::Link).then_some(state)
+    (other != path && kind != Kind::Link).then_some(state)
 }
 
 /// The open folder and both names, if each name has the inode that the undo expects.

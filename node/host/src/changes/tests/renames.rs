@@ -51,3 +51,14 @@ fn rename_replaces_nothing_and_moves_no_other_file() {
     }
     assert_eq!(undo_after(&mut Folder::new(DATA), "cp -a orders old; rm -r orders"), None);
 }
+
+#[test]
+#[ignore = "needs root"]
+fn other_volume_with_the_same_inode_is_not_the_removed_folder() {
+    let mut folder =
+        Folder::new("for it in orders other; do mkdir $it; mount -t tmpfs none $it; done");
+    let inodes = folder.shell("stat -c %i orders other | uniq | wc -l");
+    let undo = undo_after(&mut folder, "umount orders; rmdir orders");
+    folder.shell("umount other");
+    assert_eq!((inodes.as_str(), undo), ("1\n", None));
+}
