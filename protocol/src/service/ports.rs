@@ -24,6 +24,9 @@ pub struct KnownPorts {
     lasting: BTreeSet<u16>,
     /// When the service had loaded the configuration with which it had all of them.
     loaded: Option<Duration>,
+    /// These have replaced another port. That may have been a typo, so they may move again, whatever their number.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    moved: BTreeSet<u16>,
     #[serde(skip)]
     new: BTreeMap<u16, Duration>,
     #[serde(skip)]
@@ -44,7 +47,14 @@ impl KnownPorts {
         now: Duration,
     ) -> Vec<u16> {
         if loaded != self.loaded && open.iter().any(|port| *port < EPHEMERAL) {
-            self.lasting.retain(|port| *port < UNPRIVILEGED || open.contains(port));
+            let is_fixed = |port: &u16| *port < UNPRIVILEGED && !self.moved.contains(port);
+            let kept = self.lasting.iter().filter(|port| is_fixed(port) || open.contains(port));
+            let kept: BTreeSet<u16> = kept.copied().collect();
+            let has_moved = kept.len() < self.lasting.len() || !self.moved.is_subset(open);
+            self.moved.retain(|port| open.contains(port));
+            self.moved
+                .extend(open.difference(&kept).filter(|port| has_moved && **port < UNPRIVILEGED));
+            self.lasting = kept;
         }
         self.new.retain(|port, _| open.contains(port));
         // A port that has wrongly replaced another one would be missed after the repair.
@@ -90,6 +100,19 @@ mod tests {
         assert_eq!(record(&mut known(&[9000]), &[], 50, 60), [9000]);
         assert_eq!(record(&mut known(&[80, 443]), &[81, 443], 50, 60), [80]);
         assert!(record(&mut known(&[9000]), &[9001], 50, 60).is_empty());
+    }
+
+    #[test]
+    fn port_from_a_typo_may_move_again() {
+        let after_typo = |open: &[u16]| {
+            let mut ports = known(&[443, 8000]);
+            assert!(
+                [60, 600].iter().all(|now| record(&mut ports, &[443, 800], 50, *now).is_empty())
+            );
+            record(&mut ports, open, 650, 700)
+        };
+        assert!(after_typo(&[443, 8000]).is_empty() && after_typo(&[443, 8080]).is_empty());
+        assert_eq!([after_typo(&[8000]), after_typo(&[])], [vec![443], vec![443, 800]]);
     }
 
     #[test]
