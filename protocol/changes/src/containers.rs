@@ -202,11 +202,14 @@ impl Failure<'_> {
             (Err(why), _) => Objection::Declined(why),
         };
         let versions = [&undo.good, &undo.replaced].map(|it| ContainerVersion::of(it.as_ref()?));
+        // Only an image with its own tag can be pulled again.
+        let lacks_image = matches!(why, Objection::Declined(Obstacle::RemovedImage));
         Err(match (versions, &why) {
             (
                 [Some(old), Some(new)],
-                Objection::OtherEdit(_) | Objection::Declined(Obstacle::Inexact(_)),
-            ) if change.has_other_image() => {
+                Objection::OtherEdit(_)
+                | Objection::Declined(Obstacle::Inexact(_) | Obstacle::RemovedImage),
+            ) if change.has_other_image() && (old.image != new.image || !lacks_image) => {
                 let image = if old.image == new.image { old.image_id } else { old.image };
                 let recreate = service
                     .recreation

@@ -48,6 +48,7 @@ pub enum Obstacle {
     HasNotHelped,
     /// The tool can't bring back all of it. With the reason.
     Inexact(String),
+    RemovedImage,
 }
 
 impl fmt::Display for Obstacle {
@@ -56,13 +57,16 @@ impl fmt::Display for Obstacle {
             Self::Data(path) => write!(f, "{path} may be data, and would be lost"),
             Self::HasNotHelped => f.write_str("the same undo has not helped"),
             Self::Inexact(why) => f.write_str(why),
+            Self::RemovedImage => f.write_str("its earlier image was removed"),
         }
     }
 }
 
+impl std::error::Error for Obstacle {}
+
 impl From<std::io::Error> for Obstacle {
     fn from(error: std::io::Error) -> Self {
-        Self::Inexact(error.to_string())
+        error.downcast().unwrap_or_else(|other| Self::Inexact(other.to_string()))
     }
 }
 

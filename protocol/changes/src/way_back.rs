@@ -142,8 +142,8 @@ impl fmt::Display for WayBack {
             Objection::CannotBeKept => write!(f, "{path} can't be put back exactly as it was"),
             Objection::NotRecorded => write!(f, "the host keeps no versions of {path}"),
             Objection::ReleaseIsGone => write!(f, "the earlier release of {path} is gone"),
-            Objection::Declined(Obstacle::Inexact(why)) => {
-                write!(f, "{path} can't go back safely: {}", short(why))
+            Objection::Declined(why @ (Obstacle::Inexact(_) | Obstacle::RemovedImage)) => {
+                write!(f, "{path} can't go back safely: {}", short(&why.to_string()))
             }
             Objection::Declined(obstacle) => {
                 f.write_str(&shortened(&obstacle.to_string(), LIST_BYTES_MAX))

@@ -10,7 +10,7 @@ use super::{
 use crate::managers::engines::{answers::Details, definition::Definition, service::has_manager};
 use protocol_changes::{
     State, Undo,
-    internal::{ContainerVersion, Operation, Plan},
+    internal::{ContainerVersion, Obstacle, Operation, Plan},
 };
 use serde_json::Value;
 use std::{collections::BTreeSet, io, path::Path};
@@ -36,7 +36,7 @@ fn id_of(image: &str) -> io::Result<String> {
 fn reference(state: Option<&State>) -> io::Result<String> {
     let ContainerVersion { image, image_id, .. } = version(state)?;
     let whole = id_of(&format!("sha256:{image_id}"))
-        .map_err(|_missing| io::Error::other("its earlier image was removed"))?;
+        .map_err(|_missing| io::Error::other(Obstacle::RemovedImage))?;
     Ok(if id_of(image).is_ok_and(|it| it == whole) { image.to_owned() } else { whole })
 }
 

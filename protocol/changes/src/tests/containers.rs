@@ -148,3 +148,14 @@ fn rules_of_a_container_are_no_change_of_the_firewall() {
         );
     }
 }
+
+#[test]
+fn removed_image_is_only_advised_if_it_has_a_tag_to_pull() {
+    for (image, is_advised) in [("shop:2 bb", true), ("shop:1 bb", false)] {
+        let gone = |_: &[Undo]| Err(std::io::Error::other(plan::Obstacle::RemovedImage).into());
+        let server = after_up(&[["shop:1 aa", image]]);
+        let text = server.failure(|it| ranking::findings_with_plans(it, &gone)).diagnosis.text();
+        assert!(text.contains("its earlier image was removed"), "{text}");
+        assert_eq!(text.contains("To go back, set its image"), is_advised, "{text}");
+    }
+}
