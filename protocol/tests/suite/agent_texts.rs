@@ -103,6 +103,20 @@ fn step_that_did_nothing_is_not_named() {
 }
 
 #[test]
+fn reason_to_do_nothing_does_not_repeat_the_result() {
+    let mut driver = mesh(&step("look"));
+    driver.effects.insert("look".to_owned(), Effect::Declines);
+    driver.host(2).summaries.insert("web".to_owned(), "a person has to renew it".to_owned());
+    driver.fails(2);
+    driver.until("handed over", |driver| state(driver) == Some(IncidentState::HandedOver));
+    let text = read(&driver, CHECK).remove(0);
+    assert!(
+        text.contains("fails: a person has to renew it. Hearten has left it alone. "),
+        "{text}"
+    );
+}
+
+#[test]
 fn notification_says_what_was_tried_and_why_it_did_not_help() {
     let mut driver = mesh(&(step("restart") + &step("clean up") + &step("reinstall")));
     driver.effects.insert("restart".to_owned(), Effect::InVain);

@@ -148,7 +148,13 @@ fn of_checks(all: &mut Examples) {
         let (status, service) = (Some(ServiceStatus::Stopped), "nginx.service".to_owned());
         let details = CheckDetails { status, service, ..Default::default() };
         driver.host(2).details.insert("web".to_owned(), details);
-        says(driver, 2, "web", Verdict::Warn, "nginx.service was stopped");
+        says(
+            driver,
+            2,
+            "web",
+            Verdict::Warn,
+            "nginx.service was stopped, probably by backup.service",
+        );
         driver.pass(660_000);
     });
     all.add("Several hosts fail", &[CHECK], |driver| {

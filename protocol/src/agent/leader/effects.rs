@@ -104,6 +104,12 @@ impl AgentContext {
         (self.view.check(incident.peer, check)?.verdict == Verdict::Pass).then_some(words)
     }
 
+    /// For a service that doesn't serve now, such as a job that has run. A check with items has a name that no user chose.
+    pub(super) fn end_of_item(&self, incident: &Incident) -> Option<String> {
+        let (name, _) = incident.trigger.check()?.item().and(self.service_of(incident))?;
+        Some(format!("the incident of {name} has ended"))
+    }
+
     /// An incident also ends if its job is paused, or its host is removed.
     pub(super) fn end_of_job_problem(&self, incident: &Incident) -> Option<String> {
         let (name, since) = (incident.trigger.job()?, incident.trigger.since());

@@ -106,8 +106,20 @@ impl Message {
         let Self { title, reach, attempts, closing, .. } = self;
         let is_short = !self.cause.is_empty() && !self.short_details.is_empty();
         let details = if is_short { &self.short_details } else { &self.details };
-        let cause =
-            framed(": ", &self.cause, if details.starts_with(':') { ". Details" } else { "" });
+        // A text such as "nginx was stopped, probably by …" continues the title, and doesn't repeat it.
+        let effect = title.rsplit_once(" on ").map(|(effect, _)| effect);
+        let continued = |text: &str| {
+            text.strip_prefix(effect?).filter(|it| it.starts_with(", ")).map(str::to_owned)
+        };
+        let of_details = details.strip_prefix(": ").and_then(continued);
+        let details = match &of_details {
+            Some(rest) if self.cause.is_empty() => rest,
+            Some(_) if continued(&self.cause).is_some() => ".",
+            _ => details.as_str(),
+        };
+        let after = if details.starts_with(':') { ". Details" } else { "" };
+        let cause = continued(&self.cause)
+            .map_or_else(|| framed(": ", &self.cause, after), |rest| rest + after);
         let (first, rest) = self.hint.split_at_checked(1).unwrap_or(("", &self.hint));
         let hint = framed(" ", &(first.to_uppercase() + rest), ".");
         let last_words = framed(" The last step said: ", &self.last_words, ".");

@@ -95,7 +95,8 @@ impl AgentContext {
             NotificationKind::Resolved | NotificationKind::Repaired => self
                 .recovery_of(incident)
                 .or_else(|| self.end_of_job_problem(incident))
-                .or_else(|| self.other_recovery_of(incident, quotes)),
+                .or_else(|| self.other_recovery_of(incident, quotes))
+                .or_else(|| self.end_of_item(incident)),
             NotificationKind::Recurring => {
                 self.service_of(incident).map(|(name, _)| format!("{name} fails again and again"))
             }

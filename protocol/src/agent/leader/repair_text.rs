@@ -152,7 +152,11 @@ impl AgentContext {
         }
         let latest = tried.split_off(tried.len().saturating_sub(RAN_MAX));
         let tried = latest.join("; ");
-        match (latest.is_empty(), why_left_alone(incident).filter(|_| quotes)) {
+        let why = why_left_alone(incident).filter(|_| quotes);
+        // The message has begun with the result of the check.
+        let is_said = matches!(&incident.trigger, Trigger::Check { summary, .. } if why == Some(one_line(summary)));
+        match (latest.is_empty(), why.filter(|_| !is_said)) {
+            (true, None) if is_said => " Hearten has left it alone.".to_owned(),
             (true, None) => String::new(),
             (true, Some(why)) => format!(" Hearten has left it alone, because {why}."),
             (false, None) => format!(" Tried: {tried}."),

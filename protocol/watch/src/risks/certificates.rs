@@ -61,7 +61,10 @@ impl Expiry {
                 format!("clients need \"{name}\" too; get the new chain from its authority"),
                 String::new(),
             ),
-            (None, None) => ("no newer one is on this host".to_owned(), String::new()),
+            (None, None) => (
+                "no newer one is on this host, so renew it, and reload its server".to_owned(),
+                String::new(),
+            ),
         };
         Risk {
             id: RiskId::of(RiskKind::Certificate, &[name, &until.to_string()]),

@@ -194,7 +194,8 @@ def unit_without_test(scene, host):
     scene.protect()
     time.sleep(50)
     host.run("echo 'Portt 22' >>/etc/ssh/sshd_config")
-    scene.reports(sshd, "Portt", seconds=420)
+    if not happens(lambda: [text for _, text in scene.fleet.provider.risks if sshd.word in text and "Portt" in text], 420):
+        raise Missed(f"no risk names the edit: {scene.fleet.provider.risks}")
 
 
 def cost_of_crowd(scene, host, units):
