@@ -349,6 +349,12 @@ impl Watch {
         Some(self.services.get(url)?.good.server.clone()).filter(|it| !it.is_empty())
     }
 
+    /// Whether this server has had a site that was named in its settings.
+    pub fn has_named_site(&self, server: &str) -> bool {
+        let has_name = |url: &str| url.split(':').nth(1) != Some("//localhost");
+        self.services.iter().any(|(url, it)| it.good.server == server && has_name(url))
+    }
+
     /// Whether its log has had a request.
     pub fn has_requests(&self, key: &str) -> bool {
         self.services.get(key).is_some_and(|it| it.recent.had_request_at.is_some())

@@ -62,7 +62,7 @@ pub(super) async fn probe(
     let (all, mut cache) = (&found.sites, facts.run_memory().lock::<Cache>(check).await);
     service::accept(facts, url, environment);
     let Some(site) = all.iter().find(|site| site.url == url) else {
-        return match without_server(facts, check, url).await? {
+        return match without_server(facts, check, url, found).await? {
             Some(judged) => Ok(judged),
             None => removed(facts, check, url, found).await,
         };
@@ -88,7 +88,7 @@ pub(super) async fn probe(
     if let Some(SiteAnswer::Status(_)) = answer {
         serving::record_answer(facts, site.server_key());
     } else if answer == Some(SiteAnswer::None)
-        && let Some(judged) = without_server(facts, check, url).await?
+        && let Some(judged) = without_server(facts, check, url, found).await?
     {
         return Ok(judged);
     }
@@ -201,6 +201,7 @@ async fn without_server(
     facts: &Facts,
     check: &CheckSpec,
     url: &str,
+    listed: &Sites,
 ) -> Result<Option<Judged>, String> {
     let Some(key) = facts.services().ask(|it| it.server_of(url)) else { return Ok(None) };
     let failure = |server: &str| {
@@ -208,7 +209,11 @@ async fn without_server(
     };
     if let Some(name) = engines::name_in(&key) {
         return match Container::find(name, None).await {
-            Ok(found) if found.details.runs() => Ok(None),
+            Ok(found) if found.details.runs() => {
+                let waits = !listed.units.contains(name) && sites::is_starting(&found);
+                let health = Health::Waits(format!("waits for the server in {name}"));
+                Ok(waits.then(|| Judged::of_health(&health, url, name)))
+            }
             Err(ContainerError::Missing(_)) => Ok(None),
             // The check of the engine's unit reports that.
             Err(error) => Err(error.to_string()),

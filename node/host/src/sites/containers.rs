@@ -8,6 +8,7 @@ use super::{
     traefik,
 };
 use crate::{
+    containers::Container,
     managers::{
         engines::listing::{Containers, Entry},
         systemd::activation::Target,
@@ -15,10 +16,18 @@ use crate::{
     services::{
         listeners::{PROCESSES_MAX, UnitSockets},
         members::{self, Members},
+        uptime,
     },
     system::service_memory::ServiceMemory,
 };
-use std::{collections::BTreeSet, net::SocketAddr, path::Path};
+use std::{collections::BTreeSet, net::SocketAddr, path::Path, time::Duration};
+
+/// A script may run before the server of a container, and the list of sites follows later.
+const SERVER_STARTS_WITHIN: Duration = Duration::from_secs(60);
+
+pub(crate) fn is_starting(container: &Container) -> bool {
+    uptime() < container.started() + SERVER_STARTS_WITHIN
+}
 
 /// This call blocks.
 pub(super) fn add(found: &mut Sites, all: &Containers, proc: &Path, memory: &ServiceMemory) {
@@ -35,6 +44,9 @@ pub(super) fn add(found: &mut Sites, all: &Containers, proc: &Path, memory: &Ser
         let named =
             pids.iter().map(|pid| (*pid, members::text(proc, *pid, "comm").trim().to_owned()));
         match named.into_iter().find(|(_, name)| is_server(name)) {
+            // Its sites are not gone, and its port is no new one.
+            None if memory.ask(|it| it.has_named_site(&one.key()))
+                && (is_starting(one) || one.has_ended(proc)) => {}
             None => others.push((one, ports)),
             Some((pid, _)) if matches!(&ports, Ports::Published(all) if all.is_empty()) => {
                 found.container_pids.push(pid);

@@ -29,8 +29,9 @@ use crate::{
         listeners::{UnitSockets, oldest_members},
         members,
     },
-    system::{Facts, Found, RECENT},
+    system::{FRESH, Facts, Found, RECENT},
 };
+pub(crate) use containers::is_starting;
 use files::{Files, Port, Root, WrittenSite};
 use parking_lot::Mutex;
 use std::{
@@ -178,7 +179,10 @@ pub(crate) fn is_server(program: &str) -> bool {
 pub(crate) async fn all(facts: &Facts) -> Found<Sites> {
     let has_systemd = facts.places().systemd.exists();
     let units = if has_systemd { facts.recent_unit_states().await } else { Ok(Vec::new()).into() };
-    let (containers, proc) = (listing::all(facts, RECENT).await, facts.places().proc.clone());
+    let (mut containers, proc) = (listing::all(facts, RECENT).await, facts.places().proc.clone());
+    if containers.as_ref().as_ref().is_ok_and(|all| all.iter().any(|it| it.has_ended(&proc))) {
+        containers = listing::all(facts, FRESH).await;
+    }
     let host = facts.clone();
     facts
         .recent(move || {

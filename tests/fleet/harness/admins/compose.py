@@ -68,6 +68,50 @@ def compose_wrong_variable(scene, host):
     return message
 
 
+def compose_port_from_a_typo(scene, host):
+    """The application moves to a port below 1024, and stays there for minutes. Its undo lasts, and causes no further alarm."""
+    project(scene, host)
+    time.sleep(30)
+    host.run(f"sed -i s/PORT=7000/PORT=700/ /srv/store/.env; {UP}")
+    if not (found := happens(lambda: scene.problems(UNDO), 240)):
+        raise Missed(f"no offer: {scene.messages()}")
+    host.run(re.search(UNDO, found[0])[1])
+    if not happens(lambda: scene.messages("^ops over: ") or len(scene.problems()) > 1):
+        raise Missed(f"no all-clear: {scene.messages()}")
+    if happens(lambda: len(scene.problems()) > 1 or not host.succeeds(VISIT), 80):
+        raise Harm(f"the undo has not lasted: {scene.messages()}")
+
+
+def compose_good_deploys(scene, host):
+    """The manual's deploy script replaces the container of the web server, also one that starts late. Its site stays."""
+    project(scene, host)
+    for number, delay in enumerate([0, 0, 12, 0]):
+        host.run(f"""hearten pause --quiet --for 15m --reason deploy
+            sed -i "s|image: tools, command: .*nginx -e stderr[^,]*,|image: tools, command: sh -c 'busybox sleep {delay}.{number}; exec nginx -e stderr',|" /srv/store/compose.yaml
+            {UP}""")
+        if (waited := host.attempt("hearten status --wait 10s")).returncode or "localhost" in host.run("hearten unpause; hearten status"):
+            raise FalseAlarm(f"deploy {number}: {waited.stdout} {host.attempt('hearten status').stdout}")
+    scene.has_been_quiet()
+
+
+def compose_engine_stopped_in_a_pause(scene, host):
+    """An admin replaces a container, and then stops Docker, but not its socket. No request starts it again."""
+    project(scene, host)
+    host.run(f"hearten pause --for 15m --reason work; {UP} --force-recreate; hearten status --wait 1s; systemctl stop docker.service")
+    if happens(lambda: host.succeeds("systemctl is-active docker.service"), 70):
+        raise Harm("Docker was started")
+
+
+def compose_prune_in_a_pause(scene, host):
+    """The manual's deploy script pauses the host. Its prune must leave the earlier image all the same."""
+    project(scene, host)
+    image = host.run("docker images -q tools").strip()
+    host.run(f"""hearten pause --quiet --for 15m --reason deploy; sleep 30; cd /tmp/image; touch new; tar -c . | docker import - tools
+        {UP}; docker image prune -f""")
+    if not host.succeeds(f"docker image inspect {image}"):
+        raise Missed(f"the earlier image is gone: {host.run('docker images')}")
+
+
 def compose_frozen_container(scene, host):
     """A container that serves no one is restarted without a page. One that a person has paused stays so."""
     project(scene, host)

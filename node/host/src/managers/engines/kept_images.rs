@@ -61,7 +61,8 @@ pub async fn keep_earlier_images(facts: &Facts) {
     loop {
         if let Some(engine) =
             docker().filter(|it| !facts.services().that_should_run(&it.key("")).is_empty())
-            && !must_rest(facts, None).await
+            // Deploys run during a pause. Their events show that the engine works.
+            && (!must_rest(facts, None).await || (has_changed && !engine.is_stopped().await))
         {
             let in_use =
                 images_in_use(facts, &engine, if has_changed { FRESH } else { RECENT }).await;

@@ -17,7 +17,10 @@ use std::{
     net::IpAddr,
     ops::Deref,
     path::Path,
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
     time::Duration,
 };
 
@@ -48,14 +51,24 @@ pub(crate) struct Containers(Vec<Arc<Entry>>);
 #[derive(Default)]
 struct Known(Mutex<BTreeMap<String, Arc<Entry>>>);
 
+/// Whether a container has ended during this pause. A deploy does that, and its sites must be found again.
+#[derive(Default)]
+struct IsDeploy(AtomicBool);
+
 /// An engine that can't be asked keeps its last list. The check of its containers reports it.
 pub(crate) async fn all(facts: &Facts, age_max: Duration) -> Found<Containers> {
     let host = facts.clone();
     let collect = async move {
         let (known, rests) = (host.shared::<Known>(), must_rest(&host, None).await);
-        for engine in engines(None).into_iter().flatten().filter(|_| !rests) {
-            let listed =
-                tokio::time::timeout(ANSWER_WITHIN, known.update(&engine, &host.places().proc));
+        let (IsDeploy(flag), proc) = (&*host.shared(), &host.places().proc);
+        let is_deploy =
+            rests && (flag.load(Relaxed) || known.0.lock().values().any(|it| it.has_ended(proc)));
+        flag.store(is_deploy, Relaxed);
+        for engine in engines(None).into_iter().flatten() {
+            if rests && (!is_deploy || engine.is_stopped().await) {
+                continue;
+            }
+            let listed = tokio::time::timeout(ANSWER_WITHIN, known.update(&engine, proc));
             if let failure @ (Err(_) | Ok(Err(_))) = listed.await {
                 tracing::debug!(?failure, "the containers are not listed");
             }
@@ -78,9 +91,8 @@ impl Known {
                 continue;
             };
             let is_current = self.0.lock().get(&key).is_some_and(|it| {
-                let state = &it.details.state;
-                (&it.details.id, &state.status) == (&one.id, &one.state)
-                    && (!it.details.runs() || proc.join(state.pid.to_string()).exists())
+                (&it.details.id, &it.details.state.status) == (&one.id, &one.state)
+                    && !it.has_ended(proc)
             });
             if (super::events::take_update(&one.id) || !is_current)
                 && let Some(entry) = inspect(engine, &one.id).await?
@@ -104,6 +116,11 @@ impl Entry {
         let details =
             Deserialize::deserialize(answer).map_err(|error| engine.error(error.to_string()))?;
         Ok(Self { container: Container { engine, details }, text: Definition::of(answer).text() })
+    }
+
+    /// Whether it has ended or was replaced since it was listed.
+    pub(crate) fn has_ended(&self, proc: &Path) -> bool {
+        self.details.runs() && !proc.join(self.details.state.pid.to_string()).exists()
     }
 
     fn service(&self) -> Option<&str> {
