@@ -94,10 +94,11 @@ impl AgentContext {
             return None;
         };
         let probe = &self.ledger.check_spec_for(incident.peer, check)?.probe;
-        let subject = match probe {
-            ProbeSpec::Disk(_) => check.item().filter(|it| fits(it)).map(str::to_owned),
-            ProbeSpec::Command(_) if quotes => self.result_as_title(incident).map(|(it, _)| it),
-            _ => None,
+        let subject = if let ProbeSpec::Disk(_) = probe {
+            check.item().filter(|it| fits(it)).map(str::to_owned)
+        } else {
+            let is_quoted = quotes && matches!(probe, ProbeSpec::Command(_));
+            self.result_as_title(incident).filter(|_| is_quoted).map(|(subject, _)| subject)
         };
         let words = Wording::of(probe).map(|it| it.recovery);
         let words = words.or_else(|| Some(format!("{} is fine again", subject?)))?;

@@ -14,36 +14,38 @@ pub(super) struct Wording {
 impl Wording {
     /// `None` if only the name or the result of the check can say it.
     pub(super) fn of(probe: &ProbeSpec) -> Option<Self> {
-        match probe {
-            ProbeSpec::Memory(_) => Some(Self {
+        if let ProbeSpec::Memory(_) = probe {
+            Some(Self {
                 problem: "memory is running out".to_owned(),
                 recovery: "there is enough memory again".to_owned(),
-            }),
-            ProbeSpec::Smart(drive) => Some(Self::about(
-                &format!("the drive {}", drive.device),
-                ["reports a problem", "is fine again"],
-            )),
-            ProbeSpec::Unit(unit) if unit.name.ends_with(".timer") => {
-                Some(Self::about(&unit.name, ["doesn't start its job", "is active again"]))
+            })
+        } else if let ProbeSpec::Smart(drive) = probe {
+            let subject = format!("the drive {}", drive.device);
+            Some(Self::about(&subject, ["reports a problem", "is fine again"]))
+        } else if let ProbeSpec::Unit(unit) = probe {
+            let states = ["doesn't start its job", "is active again"];
+            unit.name.strip_suffix(".timer").map(|_| Self::about(&unit.name, states))
+        } else if let ProbeSpec::Mesh(spec) = probe {
+            Self::of_agent(&spec.part)
+        } else {
+            let guard = match probe.guard()? {
+                Guard::Updates => "the guard against bad updates",
+                Guard::Lockout => "the guard against a lockout",
+            };
+            Some(Self::about(guard, ["doesn't work", "works again"]))
+        }
+    }
+
+    fn of_agent(part: &MeshProbe) -> Option<Self> {
+        match part {
+            MeshProbe::Clock(_) => {
+                Some(Self::about("the clock", ["differs from the others", "agrees again"]))
             }
-            ProbeSpec::Guard(spec) => {
-                let guard = match spec.guard {
-                    Guard::Updates => "the guard against bad updates",
-                    Guard::Lockout => "the guard against a lockout",
-                };
-                Some(Self::about(guard, ["doesn't work", "works again"]))
+            MeshProbe::Follower(_) => {
+                Some(Self::about("Hearten", ["lags behind the other hosts", "has caught up"]))
             }
-            ProbeSpec::Mesh(spec) => match spec.part {
-                MeshProbe::Clock(_) => {
-                    Some(Self::about("the clock", ["differs from the others", "agrees again"]))
-                }
-                MeshProbe::Follower(_) => {
-                    Some(Self::about("Hearten", ["lags behind the other hosts", "has caught up"]))
-                }
-                // No recipe has these, so users have named them.
-                MeshProbe::Disk(_) | MeshProbe::Voters(_) | MeshProbe::Leader(_) => None,
-            },
-            _ => None,
+            // No recipe has these, so users have named them.
+            MeshProbe::Disk(_) | MeshProbe::Voters(_) | MeshProbe::Leader(_) => None,
         }
     }
 

@@ -224,7 +224,7 @@ impl Driver {
         let output = match effect {
             Effect::Fails => "no space left on device",
             Effect::Declines => "left alone: a person has to renew it",
-            _ => "",
+            Effect::Heals | Effect::InVain | Effect::Hangs | Effect::HealsAll => "",
         };
         let finished_at = Timestamp::from_millis(self.now);
         let report = AttemptReport {
