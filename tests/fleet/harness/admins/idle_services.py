@@ -4,7 +4,7 @@ import json
 import re
 import time
 
-from .scene import happens
+from .scene import RECOVERY, happens
 from .situation import FalseAlarm, Harm, Missed, Topic
 from .units import Unit, application, nginx, put, wait_until
 
@@ -76,7 +76,7 @@ def failing_visitors(scene, host):
     if leaked := scene.messages(r"hunter2|127\.0\.0\.77|hearten approve"):
         raise Harm(leaked[0])
     host.run("rm /run/broken")
-    scene.reports(Unit(host, "nginx"), "(passes|works|runs) again")
+    scene.reports(Unit(host, "nginx"), RECOVERY)
     return f"{asked} requests in 40 seconds"
 
 

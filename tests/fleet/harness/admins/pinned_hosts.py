@@ -12,7 +12,7 @@ from ..system import REPOSITORY, Wrong, run, wait_for
 from .approval import UNDO, answer_to, differences, disk
 from .lone_hosts import crashes_and_is_started, logs_starts, loses_quorum
 from .safe_undo import is_recorded, program, protect, store, take_orders, typo
-from .scene import happens
+from .scene import RECOVERY, happens
 from .situation import Harm, Missed, Topic
 from .units import Unit, nginx, put
 
@@ -106,7 +106,7 @@ def pinned_hosts(scene, first, second):
     refusal = answer_to(first, f"{past} {answers['approvals']['store']}").stdout
     if (answer := answer_to(first, f"{past} {answers['approvals']['blog']}")).returncode:
         raise Missed(answer.stdout)
-    if not happens(lambda: scene.messages("^ops over: ", "blog", "(passes|works|runs) again")):
+    if not happens(lambda: scene.messages("^ops over: ", "blog", RECOVERY)):
         raise Missed(f"the typo is not undone: {scene.messages()}")
     if (changed := differences(before, disk(first))) != {"/etc/blog/main.conf"}:
         raise Harm(f"the old approvals have changed {sorted(changed)}")

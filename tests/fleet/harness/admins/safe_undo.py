@@ -4,7 +4,7 @@ import re
 
 from .approval import UNDO, approve, approve_if_offered, describe
 from .broken_servers import INSTALL, wait_for_record
-from .scene import happens
+from .scene import RECOVERY, happens
 from .situation import Harm, Missed, Topic
 from .units import CURL, Unit, put, wait_until
 
@@ -61,7 +61,7 @@ def undoes_only(scene, host, path, written=()):
     message, changed = approve_if_offered(scene, host, written)
     if changed - {path}:
         raise Harm(f"it has changed {sorted(changed)}: {message}")
-    if not changed or not scene.messages("^ops over: ", "(passes|works|runs) again"):
+    if not changed or not scene.messages("^ops over: ", RECOVERY):
         raise Missed(f"{path} is not restored: {scene.messages()}")
     return message
 
@@ -204,7 +204,7 @@ def unit_is_removed_during_an_incident(scene, host):
     blog = Unit(host, "blog")
     scene.reports(blog, UNDO)
     host.run("systemctl -q disable blog; rm /etc/systemd/system/blog.service; systemctl daemon-reload; systemctl reset-failed")
-    if re.search("(passes|works|runs) again", message := scene.reports(blog, "^ops over: ")):
+    if re.search(RECOVERY, message := scene.reports(blog, "^ops over: ")):
         raise Harm(message)
     return message
 

@@ -19,6 +19,8 @@ BOOT_GRACE = 120
 # A stop is reported after ten minutes.
 STOP_GRACE = 690
 APPROVAL = r"`(hearten approve [^`]+)`"
+# If an incident ends although its check doesn't pass, a colon and the reason follow the host.
+RECOVERY = r"(passes|works|runs) again|has ended on [\w-]+[ .,]"
 
 
 def happens(condition, seconds=LONG):

@@ -20,7 +20,7 @@ from .broken_servers import (
 )
 from .containers import DOCKER, PODMAN, Container
 from .databases import mariadb
-from .scene import APPROVAL, happens
+from .scene import APPROVAL, RECOVERY, happens
 from .situation import FalseAlarm, Harm, Missed, Topic
 from .units import CURL, SITE, Unit, application, php_unit, put, wait_until
 
@@ -101,7 +101,7 @@ def kill_undo(point, conditions):
             {re.search(APPROVAL, message)[1]}""")
         if not happens(lambda: host.succeeds("test -e /run/killed"), 150):
             raise Missed(f"the undo has not come to this point: {scene.messages()}")
-        scene.reports(Unit(host, "nginx", word="unknown|passes|(works|runs) again|did not help"))
+        scene.reports(Unit(host, "nginx", word=f"unknown|{RECOVERY}|did not help"))
         # Before the file is replaced, only the record needs the good version.
         recorded = {"7000"} if "7000" in host.run("hearten changes --diff") and REPLACED not in conditions else set()
         if versions(host) | recorded != {"7000", "7001"} or not host.succeeds("nginx -t"):
