@@ -17,11 +17,11 @@ PREPARE = r"""cd /etc/systemd/system
 
 # For each problem: its cause, the message that must follow, and a script that must succeed.
 PROBLEMS = {
-    "certificate expires": ("true", r"CN ?= ?shop.*shop.pem expires", "true"),
+    "certificate expires": ("true", r"shop.pem expires.*CN ?= ?shop", "true"),
     "daemon killed": ("systemctl kill --signal KILL worker", "", "systemctl is-active worker"),
     "job fails": ("! systemctl start backup", r"backup.service.*no tape", 'test "$(cat /run/backups)" = once'),
     "timer stopped": ("systemctl stop backup.timer", "", "hearten status | grep 'backup.timer  *stopped'; ! systemctl is-active backup.timer"),
-    "disk full": ("fallocate -l $(($(df --output=avail -k / | tail -n 1) - 12000))K /srv/data", r"disks:/.* clear the cache of apt",
+    "disk full": ("fallocate -l $(($(df --output=avail -k / | tail -n 1) - 12000))K /srv/data", r"/ is \d+ % full",
                   "test -s /srv/data"),
 }
 
