@@ -5,7 +5,7 @@ use crate::{
     history::History,
     ranking::Failure,
     redaction::Privacy,
-    service::{Role, Scope, Service, is_below},
+    service::{Role, Scope, Service, folder_of, is_below},
     suspects::{Link, ONE_CHANGE_WITHIN, RESTARTS_WITHIN, Ranked},
     values::is_code,
     version::{Kind, Subject},
@@ -43,7 +43,9 @@ impl Failure<'_> {
             |order: &Timestamp| (change.at..change.at.plus(RESTARTS_WITHIN)).contains(order);
         let is_deploy = || {
             self.involved.iter().flat_map(|now| &now.orders).any(follows)
-                && self.owner(one).is_some_and(|it| !self.has_changed_in_service(one, it))
+                && self.owner(one).is_some_and(|it| {
+                    !self.has_changed_in_service(one, it) && !lies_among_data(it, path)
+                })
         };
         // A page needs no restart. Its own service would have been seen, because that lives long.
         let is_first_edit_of_page = one.link == Link::InError
@@ -168,6 +170,13 @@ impl Failure<'_> {
         !users.is_empty()
             && !states.any(|state| self.host.is_writable_by(&users, &undo.path, state))
     }
+}
+
+/// Whether the service writes other files in this folder. The top of an application has both its code and its data.
+fn lies_among_data(service: &Service, path: &str) -> bool {
+    let folder = folder_of(path);
+    service.roots.iter().all(|root| root.path != folder || root.scope != Scope::Application)
+        && service.written.iter().any(|it| folder_of(it) == folder)
 }
 
 /// Its manager loads it, or it lies where settings belong.

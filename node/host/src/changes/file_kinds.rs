@@ -1,8 +1,19 @@
 //! Guesses what a file is from its name or its form, where the kernel can't tell.
 
+use super::access;
 use crate::services::open_logs::is_log_path;
 use protocol_changes::internal::has_replaced_password;
-use std::path::Path;
+use std::{
+    fs::Metadata,
+    io::{self, Read},
+    os::unix::fs::MetadataExt,
+    path::Path,
+};
+
+pub(super) const COPY_BYTES_MAX: u64 = 2 << 20;
+
+/// A file that is no text shows that within its start.
+const START_BYTES: u64 = 512;
 
 /// A larger file of a release is not searched for passwords.
 pub(super) const SETTING_BYTES_MAX: u64 = 64 << 10;
@@ -35,7 +46,7 @@ const LEFT_BY_TOOLS: [&str; 12] = [
     ".pacsave",
 ];
 
-/// The files of an application that are no data, and its folders that are.
+/// Only such files of an application are searched for its passwords and its backends. No undo depends on them.
 const SETTINGS: [&str; 15] = [
     ".conf",
     ".cnf",
@@ -53,8 +64,6 @@ const SETTINGS: [&str; 15] = [
     ".htaccess",
     ".service",
 ];
-const DATA: [&str; 9] =
-    ["data", "uploads", "storage", "cache", "tmp", "log", "logs", "sessions", "backups"];
 
 const KEY_FILES: [&str; 8] =
     [".key", "_key", ".p12", ".pfx", ".jks", ".keytab", "shadow", "opasswd"];
@@ -73,8 +82,18 @@ pub(super) fn is_left_out(path: &str) -> bool {
         || (name == ".git" && path.starts_with("/etc/"))
 }
 
-pub(super) fn is_data_folder(path: &Path) -> bool {
-    DATA.iter().any(|name| path.ends_with(name))
+/// Whether it is a text that the record could copy, and no log. This call blocks.
+pub(super) fn is_text(path: &Path, file: &Metadata) -> bool {
+    let start = || {
+        let mut bytes = Vec::new();
+        access::open_inode(path, file.ino())?.take(START_BYTES).read_to_end(&mut bytes)?;
+        Ok::<_, io::Error>(bytes)
+    };
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    file.is_file()
+        && file.len() <= COPY_BYTES_MAX
+        && name.split('.').skip(1).all(|it| it != "log")
+        && start().is_ok_and(|bytes| !bytes.contains(&0))
 }
 
 pub(super) fn is_packaged(path: &str) -> bool {

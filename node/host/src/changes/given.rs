@@ -3,7 +3,7 @@
 
 use super::{
     access::is_in_closed_folder,
-    file_kinds::{is_data_folder, is_left_out, is_setting},
+    file_kinds::{is_left_out, is_setting},
     identity,
 };
 use crate::{
@@ -214,8 +214,8 @@ fn in_subfolders<'a>(tops: impl Iterator<Item = &'a str>) -> Vec<PathBuf> {
                 || (file.len() <= SMALL_BYTES_MAX && !is_code(&name));
             if !file.is_dir() {
                 all.extend(is_wanted.then_some(path));
-            } else if !is_data_folder(&path)
-                && !is_left_out(&name)
+            } else if !is_left_out(&name)
+                && entries(&name).count() < ENTRIES_MAX
                 && identity::kind_of(&path).is_none()
             {
                 open.push_back(name.into_owned());

@@ -4,7 +4,7 @@ use super::{
     host_texts::{PACKAGES, Texts},
     logs::LogSizes,
     odd_entries::OddEntries,
-    scan::{Copies, Walk},
+    scan::{Copies, Forms, Walk},
     store::{HISTORY, SERVICES, Store, hash_of},
     touches::{LOGS_MAX, Touches},
     watcher::Watcher,
@@ -43,6 +43,7 @@ pub(super) struct Recorder {
     /// The inner one is `None` without fanotify.
     watcher: std::sync::OnceLock<Option<Watcher>>,
     touches: Touches,
+    forms: Forms,
     /// `None` before the first walk.
     odd_entries: Option<OddEntries>,
     /// The next scan walks the files, whatever the kernel has reported.
@@ -197,10 +198,16 @@ impl Recorder {
         });
         let roots: BTreeSet<Root> = own.chain(&self.roots).cloned().chain(sources).collect();
         let (walk, mut hasher) = (
-            Walk::around([data, self.roots_of_code()], &roots, private),
+            Walk::around(
+                [data, self.roots_of_code()],
+                std::mem::take(&mut self.forms),
+                &roots,
+                private,
+            ),
             std::hash::DefaultHasher::new(),
         );
         walk.fingerprint(&mut hasher);
+        self.forms.clone_from(&walk.forms);
         let odd = self.odd_entries.get_or_insert_with(|| OddEntries::of(&store.load(HISTORY)));
         odd.update(&walk, private, &mut hasher);
         if let Some(watcher) = &watcher {

@@ -3,7 +3,7 @@
 
 use super::{
     access::Writer,
-    file_kinds::{is_data_folder, is_error_log, is_left_out, is_packaged, is_setting, is_volatile},
+    file_kinds::{is_error_log, is_left_out, is_packaged, is_setting, is_text, is_volatile},
     identity,
     scan::{self, Walk},
 };
@@ -69,6 +69,10 @@ fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
 
 fn text_of(path: &Path) -> String {
     path.to_string_lossy().into_owned()
+}
+
+fn leads_to_text(path: &Path) -> bool {
+    path.canonicalize().is_ok_and(|real| real.metadata().is_ok_and(|file| is_text(&real, &file)))
 }
 
 /// A user's link could lead to any file. So it must stay beside itself, or with that user's own files.
@@ -166,10 +170,11 @@ impl Roots {
                 } else if entry.is_symlink() && entry.is_file() {
                     self.add(
                         &text_of(&entry),
-                        if is_setting(&text_of(&entry)) { Scope::Tree } else { Scope::Access },
+                        if leads_to_text(&entry) { Scope::Tree } else { Scope::Access },
                         role,
                     );
-                } else if is_data_folder(&entry) {
+                } else if entry.is_symlink() {
+                    // No walk follows a link, such as the one to the uploads of all releases.
                     self.add_surroundings(&entry, 3);
                 }
             }
@@ -237,7 +242,7 @@ impl Roots {
         service.logs = logs;
     }
 
-    /// Decides by the name what an argument or a mention is.
+    /// A text that is named as an argument or in a setting is recorded, whatever its name.
     pub(super) fn add_named(&mut self, path: &str, scope: Scope) {
         let is_file = Path::new(path).is_file();
         match scope {
@@ -246,7 +251,7 @@ impl Roots {
             }
             _ if is_packaged(path) => None,
             _ if is_file && is_code(path) => self.add(path, Scope::Tree, Role::Program),
-            _ if is_file && is_setting(path) => self.add(path, Scope::Tree, Role::Configuration),
+            _ if leads_to_text(Path::new(path)) => self.add(path, Scope::Tree, Role::Configuration),
             Scope::Application if is_file => self.add(path, Scope::Tree, Role::Configuration),
             Scope::Tree | Scope::Application | Scope::Pages | Scope::Access => {
                 self.add(path, scope, Role::Configuration)
@@ -365,7 +370,7 @@ impl Roots {
         if scope == Scope::Application {
             self.included.extend(Path::new(path).canonicalize().iter().map(|it| text_of(it)));
         }
-        if scope == Scope::Pages && !path.starts_with("/etc/") && !is_data_folder(Path::new(path)) {
+        if scope == Scope::Pages && !path.starts_with("/etc/") {
             for root in self.add_application(path, Role::Configuration) {
                 self.named_in.entry(root.clone()).or_default().insert(file.to_owned());
                 self.served.insert(root);

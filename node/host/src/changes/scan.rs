@@ -3,7 +3,7 @@
 use super::{
     access::{self, Writer},
     attributes,
-    file_kinds::{has_key, is_data_folder, is_key_file, is_left_out, is_packaged, is_setting},
+    file_kinds::{COPY_BYTES_MAX, has_key, is_key_file, is_left_out, is_packaged, is_text},
     git::Git,
     identity,
     store::{Store, hash_of},
@@ -11,7 +11,7 @@ use super::{
 use crate::services::configuration::changed_at;
 use data_encoding::HEXLOWER;
 use protocol::types::time::Timestamp;
-use protocol_changes::{History, Kind, Root, Scope, Sighting, State, Subject, internal::is_code};
+use protocol_changes::{History, Kind, Root, Scope, Sighting, State, Subject};
 use sha2::{Digest, Sha256};
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -27,17 +27,16 @@ const PATHS_MAX: usize = 10_000;
 const TREE_PATHS_MAX: usize = 6_000;
 const OTHER_PATHS_MAX: usize = 600;
 
-/// A folder of an application with more entries comes last. People's own code is in small ones.
+/// A folder of an application comes last if it has more entries, or a file that a service writes. People's own code is elsewhere.
 const CROWDED_FROM: usize = 60;
 const CROWDED_BYTES_MAX: u64 = 256 << 10;
 
-/// The limit for a file of an application that is not known as a setting or a script.
+/// The limit for a file of an application that is no text.
 const OTHER_BYTES_MAX: u64 = 64 << 10;
 
 /// The files of applications leave this room for those that services name.
 const RESERVED_BYTES: u64 = 24 << 20;
 
-const COPY_BYTES_MAX: u64 = 2 << 20;
 const HASH_BYTES_MAX: u64 = 512 << 20;
 
 #[derive(Debug, Clone)]
@@ -83,21 +82,35 @@ pub(super) struct Walk {
     data: BTreeSet<String>,
     /// The roots in which a small file of any name and owner may be code.
     of_code: BTreeSet<String>,
+    pub(super) forms: Forms,
+    earlier_forms: Forms,
+}
+
+/// By the path. With them, the next walk reads only what has changed.
+pub(super) type Forms = BTreeMap<String, Form>;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Form {
+    /// It stays in the record, also when it is damaged.
+    Text,
+    /// With the time of its latest change.
+    Other(SystemTime),
 }
 
 impl Walk {
     /// Nothing in or below the `private` paths is visited.
     pub(super) fn of(roots: &BTreeSet<Root>, private: &[PathBuf]) -> Self {
-        Self::around(Default::default(), roots, private)
+        Self::around(Default::default(), Forms::new(), roots, private)
     }
 
     /// Keeps out of the `data` of applications. Finds all small files in the roots `of_code`.
     pub(super) fn around(
         [data, of_code]: [BTreeSet<String>; 2],
+        earlier_forms: Forms,
         roots: &BTreeSet<Root>,
         private: &[PathBuf],
     ) -> Self {
-        let mut walk = Self { data, of_code, ..Self::default() };
+        let mut walk = Self { data, of_code, earlier_forms, ..Self::default() };
         let trees = roots.iter().filter(|it| it.scope == Scope::Tree);
         let trees = BTreeSet::from_iter(trees.map(|it| it.path.as_str()));
         let is_in_tree = |root: &Root| {
@@ -135,19 +148,29 @@ impl Walk {
             .map(|it| (it, !is_tree))
             .or_else(|| Some((crowded.pop_front()?, false)))
         {
-            let limit = if may_wait { CROWDED_FROM } else { TREE_PATHS_MAX };
+            let is_inner = !is_tree && folder != root.path;
+            let limit = match (may_wait, is_inner) {
+                (true, _) => CROWDED_FROM,
+                (false, true) => OTHER_PATHS_MAX,
+                (false, false) => TREE_PATHS_MAX,
+            };
             let entries = fs::read_dir(&folder).into_iter().flatten().flatten().take(limit);
             // The order must not depend on the file system, because the end may be left out.
             let entries = BTreeMap::from_iter(
                 entries.filter_map(|it| Some((it.file_name().into_string().ok()?, it))),
             );
-            if may_wait && entries.len() == limit {
+            let has_data =
+                || entries.keys().any(|it| self.data.contains(&format!("{folder}/{it}")));
+            if may_wait && (entries.len() == limit || (is_inner && has_data())) {
                 crowded.push_back(folder);
+                continue;
+            } else if is_inner && entries.len() == limit {
+                self.left_out.insert(folder);
                 continue;
             } else if entries.contains_key("pyvenv.cfg") && folder != root.path {
                 continue;
             }
-            if !may_wait && !is_tree && folder != root.path {
+            if is_inner && entries.len() >= CROWDED_FROM {
                 bytes_left = bytes_left.min(CROWDED_BYTES_MAX);
             }
             for (name, entry) in entries {
@@ -161,8 +184,7 @@ impl Walk {
                 }
                 left -= 1;
                 let Ok(file) = entry.metadata() else { continue };
-                let is_data =
-                    !is_tree && (is_data_folder(Path::new(&path)) || self.data.contains(&path));
+                let is_data = !is_tree && self.data.contains(&path);
                 self.left_out.extend((is_data && file.is_dir()).then(|| path.clone()));
                 let is_done = is_tree && visited.contains(&(path.clone(), Scope::Tree));
                 if file.is_dir()
@@ -173,17 +195,19 @@ impl Walk {
                 {
                     open.push_back(path.clone());
                 }
-                let is_known = identity::is_folder(path.as_ref(), &file)
-                    || is_setting(&name)
-                    || is_code(&name);
                 // Root installs code of any kind.
                 let may_be_code = self.of_code.contains(&root.path) && !is_data;
                 let is_installed =
                     (file.uid() == 0 || may_be_code) && file.len() <= OTHER_BYTES_MAX;
-                if root.scope != Scope::Application || is_known || is_installed || file.is_symlink()
+                if root.scope != Scope::Application
+                    || is_installed
+                    || !file.is_file()
+                    || self.is_text(&path, &file)
                 {
-                    let size = if file.is_file() && has_content { file.len() } else { 0 };
-                    let has_content = has_content && (is_known || !is_data) && size <= bytes_left;
+                    let size =
+                        if file.is_file() && has_content && !is_data { file.len() } else { 0 };
+                    let is_folder = identity::is_folder(path.as_ref(), &file);
+                    let has_content = has_content && (is_folder || !is_data) && size <= bytes_left;
                     self.incomplete.extend((size > bytes_left).then(|| root.path.clone()));
                     bytes_left = bytes_left.saturating_sub(size);
                     let found = Found::new(&path, Some(file), has_content, root.scope);
@@ -191,6 +215,18 @@ impl Walk {
                 }
             }
         }
+    }
+
+    fn is_text(&mut self, path: &str, file: &Metadata) -> bool {
+        let form = match self.forms.get(path).or(self.earlier_forms.get(path)) {
+            Some(Form::Text) => Form::Text,
+            _ if file.len() == 0 => return true,
+            Some(Form::Other(at)) if *at == changed_at(file) => Form::Other(*at),
+            _ if is_text(path.as_ref(), file) => Form::Text,
+            Some(Form::Other(_)) | None => Form::Other(changed_at(file)),
+        };
+        self.forms.insert(path.to_owned(), form);
+        form == Form::Text
     }
 
     fn insert(&mut self, path: String, found: Found) {
@@ -247,10 +283,8 @@ impl Walk {
             let was_changed = history.changed_at(&subject).is_some();
             if is_gone && (was_changed || history.current(&subject).is_some()) {
                 history.record(&subject, removal(&path), now);
-            } else if !(is_code(&path)
-                && path.match_indices('/').any(|(end, _)| self.data.contains(&path[..end])))
-            {
-                // The code in a busy folder is walked again when that has calmed down.
+            } else if !path.match_indices('/').any(|(end, _)| self.data.contains(&path[..end])) {
+                // A busy folder is walked again when that has calmed down.
                 history.forget(&subject);
             }
         }

@@ -1,9 +1,9 @@
 //! Finds the changes that would break a start, without knowing the program: they take away what something still names.
 
-use super::{NextStart, folder_of, name_of, path_of};
+use super::{NextStart, name_of, path_of};
 use crate::{
     change::Change,
-    service::{Mentions, Role, is_below},
+    service::{Mentions, Role, folder_of, is_below},
     statements::statement,
     values::is_code,
     version::{Kind, State, Subject},

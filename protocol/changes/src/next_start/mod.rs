@@ -8,7 +8,7 @@ mod clues;
 use crate::{
     change::{Change, Host, Relations},
     history::History,
-    service::{Role, Service, Services, is_below},
+    service::{Role, Service, Services, folder_of, is_below},
     version::Kind,
 };
 use protocol_types::{
@@ -104,10 +104,6 @@ impl OwnTest {
 
 fn name_of(path: &str) -> &str {
     path.rsplit('/').next().unwrap_or(path)
-}
-
-fn folder_of(path: &str) -> &str {
-    path.rsplit_once('/').map_or("", |(folder, _)| folder)
 }
 
 fn path_of(change: &Change) -> &str {

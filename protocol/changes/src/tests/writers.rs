@@ -197,3 +197,17 @@ fn code_and_a_setting_that_a_person_has_edited_are_tried_one_after_the_other() {
     let Findings { undo, first, .. } = server.findings();
     assert_eq!((undo.len(), first.as_deref()), (2, Some(CODE)));
 }
+
+#[test]
+fn job_that_restarts_the_service_is_no_deploy_in_a_folder_of_its_data() {
+    const PRICES: &str = "/srv/shop/stock/prices.yml";
+    for (own, is_undone) in [("/srv/shop/orders.yml", true), ("/srv/shop/stock/orders.yml", false)]
+    {
+        let mut server = Server::with_application();
+        server.shop().written.insert(own.to_owned());
+        server.write(PRICES, "tea: 1", 0);
+        server.write_as(runner(), PRICES, "tea 2", 9_999);
+        server.restart_shop(&[10_000]);
+        assert_eq!(server.undone() == [PRICES], is_undone, "{own}");
+    }
+}

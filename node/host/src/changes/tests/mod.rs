@@ -5,6 +5,7 @@ mod owners;
 mod releases;
 mod renames;
 mod round_trips;
+mod walks;
 
 use super::{
     contract,

@@ -239,16 +239,6 @@ fn record_with_identities_only_has_the_kinds_of_release_0_3_0() {
     assert_eq!(folder.state("site-packages").unwrap().kind, protocol_changes::Kind::Dependencies);
 }
 
-#[test]
-fn walk_lists_the_folders_of_data_that_it_leaves_out() {
-    use protocol_changes::{Role, Root, Scope};
-    let folder = Folder::new("mkdir -p shop/uploads shop/inbox shop/views");
-    let root = Root { path: folder.path("shop"), scope: Scope::Application, role: Role::Program };
-    let walk =
-        scan::Walk::around([[folder.path("shop/inbox")].into(), [].into()], &[root].into(), &[]);
-    assert_eq!(walk.left_out, ["shop/inbox", "shop/uploads"].map(|name| folder.path(name)).into());
-}
-
 #[tokio::test]
 async fn timeline_is_current_during_a_scan() {
     let mut folder = Folder::new("echo 'port 1' >main");
