@@ -15,6 +15,7 @@ use crate::system::{
     sockets,
 };
 use protocol::service::{Circumstances, Phase};
+use protocol_watch::internal::BootGap;
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
@@ -203,16 +204,24 @@ impl Search {
 }
 
 impl Manager {
-    /// The user who has to save the list of this manager, so that it starts the program after a boot.
-    pub(crate) async fn user_to_save(&self, program: &Program) -> std::io::Result<Option<String>> {
-        let Client::Pm2(socket) = &self.client else { return Ok(None) };
-        let is_saved = pm2::is_saved(&self.owner, socket, program).await?;
-        Ok((!is_saved).then(|| processes::user_name(self.owner.uid)))
-    }
-
-    /// A user's systemd is started by lingering.
-    pub(crate) const fn is_started_by_hand(&self) -> bool {
-        self.unit.is_none() && !matches!(self.client, Client::User(_))
+    /// Why a boot would not start this program. A user's systemd is started by lingering.
+    pub(crate) async fn boot_gap(
+        &self,
+        program: &Program,
+    ) -> Result<Option<BootGap>, ManagerError> {
+        Ok(match &self.client {
+            Client::User(_) => None,
+            Client::Pm2(_) | Client::Supervisord(_) if self.unit.is_none() => {
+                Some(BootGap::ManagerByHand { manager: self.name.clone() })
+            }
+            Client::Pm2(socket) => (!pm2::is_saved(&self.owner, socket, program).await?)
+                .then(|| BootGap::NotSaved { user: processes::user_name(self.owner.uid) }),
+            Client::Supervisord(socket) => {
+                supervisord::lacks_autostart(&self.owner, socket, program)
+                    .await?
+                    .then_some(BootGap::NoAutostart)
+            }
+        })
     }
 
     /// A user has chosen the name, and it becomes an item.

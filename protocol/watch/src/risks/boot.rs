@@ -47,6 +47,7 @@ pub enum BootGap {
     NotSaved {
         user: String,
     },
+    NoAutostart,
     Mount {
         point: String,
     },
@@ -114,6 +115,9 @@ impl BootGap {
                 "it is not in the saved list of pm2".to_owned(),
                 line(&["su", "-", user, "-c", "pm2 save"]),
             ),
+            Self::NoAutostart => {
+                plain("its section for supervisord has `autostart=false`".to_owned())
+            }
             Self::Mount { point } => {
                 plain(format!("it uses the mount {point}, which is not in /etc/fstab"))
             }
@@ -132,6 +136,7 @@ impl BootGap {
             | Self::NoRestartPolicy { .. }
             | Self::ManagerByHand { .. }
             | Self::NotSaved { .. }
+            | Self::NoAutostart
             | Self::Mount { .. }
             | Self::RunFolder { .. } => format!("{name} won't come back after a reboot"),
         };

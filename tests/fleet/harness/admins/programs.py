@@ -4,6 +4,7 @@ import re
 import time
 
 from .idle_services import reports_only
+from .risks import expect, risks
 from .scene import APPROVAL, happens
 from .situation import Harm, Missed
 from .units import put, wait_until
@@ -52,6 +53,17 @@ def supervisord_programs(scene, host):
     wait_until(host, "supervisorctl status fatal | grep FATAL")
     host.run(f"rm /run/broken; {re.search(APPROVAL, asked[0])[1]}")
     wait_until(host, "supervisorctl status fatal")
+
+
+def supervisord_without_autostart(scene, host):
+    """Only a program that runs, and that the next boot would not start, is a risk."""
+    put(host, "/etc/supervisor/conf.d/all.conf", *(f"[program:{name}]\ncommand=sleep 9999\nautostart={name == 'usual'}"
+                                                   for name in ["usual", "by-hand", "resting"]))
+    host.run("systemctl enable --now supervisor")
+    wait_until(host, "supervisorctl start by-hand")
+    scene.protect()
+    happens(lambda: risks(host))
+    expect(risks(host), "by-hand won't come back.*autostart=false")
 
 
 def pm2_programs(scene, host):

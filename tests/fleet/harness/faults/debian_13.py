@@ -81,7 +81,8 @@ def rootless_container(scene, host):
 SITUATIONS = {play.__name__.replace("_", "-"): play for play in [
     managers.every_ending, managers.dependency_stays_down, managers.failed_connections, stops.stop_after_reexec, stops.unheard_stop,
     stops.reexec_is_no_stop, stops.try_restart_is_no_stop, podman_without_socket, quadlet_stop, podman_health_check,
-    rootless_container, programs.supervisord_programs, programs.pm2_programs, programs.user_programs,
+    rootless_container, programs.supervisord_programs, programs.supervisord_without_autostart,
+    programs.pm2_programs, programs.user_programs,
     deploys.deploy_by_image, deploys.image_with_another_password, deploys.deploy_of_a_program,
     kept_data.image_saves_data_at_its_stop, kept_data.image_saves_a_temporary_file, kept_data.image_undo_is_killed,
     compose.compose_port_from_a_typo, compose.compose_good_deploys,
@@ -92,7 +93,8 @@ SITUATIONS = {play.__name__.replace("_", "-"): play for play in [
     compose.compose_backup_stops_container, compose.compose_swarm_service, compose.compose_ordinary_work,
     compose.compose_cost_of_fifty]}
 # The others get the software of "quadlet".
-STACKS = {"supervisord-programs": "supervisor", "pm2-programs": "pm2", "deploy-of-a-program": "supervisor",
+STACKS = {"supervisord-without-autostart": "supervisor",
+          "supervisord-programs": "supervisor", "pm2-programs": "pm2", "deploy-of-a-program": "supervisor",
           **{name: "compose" for name in SITUATIONS if "image" in name or "compose" in name}}
 
 

@@ -76,15 +76,10 @@ impl Look<'_> {
     async fn running_program(&self, one: Running) -> Option<(Running, Members)> {
         let found = ProgramService::find(self.facts, &one.name, false).await.ok();
         let found = found.filter(|it| it.program.runs())?;
-        let unsaved = found.manager.user_to_save(&found.program).await.unwrap_or_else(|error| {
-            tracing::debug!(%error, "the saved list of a manager can't be read");
+        let gap = found.manager.boot_gap(&found.program).await.unwrap_or_else(|error| {
+            tracing::debug!(%error, "a manager doesn't say what it would start");
             None
         });
-        let by_hand = found
-            .manager
-            .is_started_by_hand()
-            .then(|| BootGap::ManagerByHand { manager: found.manager.name.clone() });
-        let gap = by_hand.or(unsaved.map(|user| BootGap::NotSaved { user }));
         Some((Running { gap, ..one }, found.members()))
     }
 

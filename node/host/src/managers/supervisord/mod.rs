@@ -39,6 +39,20 @@ pub(super) async fn list(owner: &Owner, socket: &Path) -> Result<Vec<Program>, M
         .collect()
 }
 
+/// As in the settings that it has loaded.
+pub(super) async fn lacks_autostart(
+    owner: &Owner,
+    socket: &Path,
+    program: &Program,
+) -> Result<bool, ManagerError> {
+    let all = call(owner, socket, "getAllConfigInfo", &[]).await?;
+    let all = Document::parse(&all).or(Err(ManagerError::Malformed))?;
+    let mut rows = all.descendants().filter(|node| node.has_tag_name("struct"));
+    Ok(rows.any(|row| {
+        id_in(row).as_ref() == Some(&program.id) && member(row, "autostart") == Some("0")
+    }))
+}
+
 pub(super) async fn start(
     owner: &Owner,
     socket: &Path,
@@ -84,12 +98,16 @@ fn member<'a>(row: Node<'a, '_>, name: &str) -> Option<&'a str> {
     Some(key.next_sibling_element()?.first_element_child()?.text().unwrap_or_default())
 }
 
+fn id_in(row: Node<'_, '_>) -> Option<String> {
+    let (name, group) = (member(row, "name")?, member(row, "group")?);
+    Some(if name == group { name.to_owned() } else { format!("{group}:{name}") })
+}
+
 fn program(row: Node<'_, '_>, log: &str) -> Option<Program> {
     let text = |name| member(row, name);
     let time =
         |name| Some(Timestamp::from_millis(text(name)?.parse::<u64>().ok()?.saturating_mul(1_000)));
-    let (name, group, started, stopped) =
-        (text("name")?, text("group")?, time("start")?, time("stop")?);
+    let (name, started, stopped) = (text("name")?, time("start")?, time("stop")?);
     let exit = last_exit(log.lines().rev().filter_map(|line| logged(line, name)));
     let is_done = text("statename")? == "EXITED" && text("spawnerr")?.is_empty();
     let phase = match text("statename")? {
@@ -100,10 +118,9 @@ fn program(row: Node<'_, '_>, log: &str) -> Option<Program> {
         "EXITED" | "STOPPED" => ended(Exit::Clean, started, stopped),
         _ => Phase::Changing,
     };
-    let name = if name == group { name.to_owned() } else { format!("{group}:{name}") };
     Some(Program {
         should_run: !is_done,
-        ..Program::new(name, text("pid")?.parse().ok()?, phase, started, exit)
+        ..Program::new(id_in(row)?, text("pid")?.parse().ok()?, phase, started, exit)
     })
 }
 
