@@ -8,10 +8,10 @@ use crate::{
     changes::holders,
     checks::host_checks,
     managers::engines::listing,
-    services::{uptime, usage::memory_of},
-    system::{FRESH, filesystems::Filesystem, mounts, service_memory::wall_clock},
+    services::usage::memory_of,
+    system::{FRESH, filesystems::Filesystem, mounts},
 };
-use protocol::internal::Risk;
+use protocol::{internal::Risk, types::time::Now};
 use protocol_watch::internal::{Growth, Measure, Resource};
 use std::{fs, path::Path, time::Duration};
 
@@ -72,8 +72,8 @@ impl Forecasts {
         &mut self,
         look: &Look<'_>,
         running: &[Running],
+        Now { mono: now, wall }: Now,
     ) -> Result<Vec<Risk>, String> {
-        let now = uptime();
         if self.known.as_ref().is_some_and(|(_, at, _)| now < *at + MEASURE_EVERY) {
             return Ok(self.risks.clone());
         }
@@ -101,7 +101,7 @@ impl Forecasts {
                     .map(|it| holders::with_containers(it, containers.as_ref().as_ref().ok()));
                 measure.risk(left, grower.as_deref())
             };
-            let risks = growth.note(all.collect(), wall_clock()).into_iter().map(risk).collect();
+            let risks = growth.note(all.collect(), wall).into_iter().map(risk).collect();
             if now >= saved_at + SAVE_EVERY {
                 saved_at = now;
                 if let Err(error) = store.save(FILE, &growth) {
@@ -112,5 +112,115 @@ impl Forecasts {
         });
         (self.known, self.risks) = measuring.await??;
         Ok(self.risks.clone())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{
+        super::look::{Occasion, TestPolicy},
+        *,
+    };
+    use crate::{
+        changes::Changes,
+        secrets::Mask,
+        system::{Facts, Places},
+    };
+    use protocol::types::time::Timestamp;
+    use protocol_changes::Service;
+    use std::{
+        io::{BufRead, BufReader, Write},
+        process::{Command, Stdio},
+    };
+
+    /// It does the work of each hour that it reads. Its memory grows too.
+    const WORK: &str = r#"
+        my @kept; $| = 1; print "\n";
+        while (my $hour = <STDIN>) {
+            chomp $hour;
+            open my $log, ">>", "space/debug.log"; print $log "x" x 150_000; close $log;
+            for (1 .. 15) { open my $file, ">", "inodes/sessions/$hour-$_" }
+            open my $backup, ">", "backups/nightly"; print $backup "x" x ($hour % 24 < 6 ? 700_000 * ($hour % 24) : 0); close $backup;
+            push @kept, "x" x 1_500_000;
+            print "\n";
+        }"#;
+
+    /// Only the clock is not real. The agent restarts each day.
+    #[tokio::test]
+    #[ignore = "needs root"]
+    async fn what_grows_on_a_real_host_is_named_but_a_nightly_backup_is_not() {
+        let [folder, proc] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let mounts = "for name in space inodes backups; do mkdir $name; mount -t tmpfs -o size=10m,nr_inodes=1000 none $name; done
+            mkdir inodes/sessions; head -c 5000000 /dev/zero >backups/first";
+        let mut worker = Command::new("sh")
+            .args(["-ec", &format!("{mounts}; exec perl -e \"$0\""), WORK])
+            .current_dir(&folder)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
+        let (mut hours, answers) = (worker.stdin.take().unwrap(), worker.stdout.take().unwrap());
+        let (pid, mut answers) = (worker.id(), BufReader::new(answers).lines());
+        answers.next().unwrap().unwrap();
+        for name in ["self".to_owned(), pid.to_string()] {
+            std::os::unix::fs::symlink(format!("/proc/{pid}"), proc.path().join(name)).unwrap();
+        }
+        let running = [Running {
+            name: "shop.service".to_owned(),
+            pids: vec![pid.try_into().unwrap()],
+            service: Service::default().into(),
+            ..Running::default()
+        }];
+        let changes = Changes::open(folder.path(), Vec::new());
+        let policy = TestPolicy { may_run: false, mask: Mask::default() };
+        let (mut forecasts, mut risks) = (Forecasts::default(), Vec::new());
+        for hour in 0..40_u64 {
+            writeln!(hours, "{hour}").unwrap();
+            answers.next().unwrap().unwrap();
+            // The host has 100 MiB for it.
+            let free = 100_000 - (memory_of(proc.path(), running[0].pids.iter().copied()) >> 10);
+            fs::write(
+                proc.path().join("meminfo"),
+                format!("MemTotal: 100000 kB\nMemAvailable: {free} kB\n"),
+            )
+            .unwrap();
+            let facts = Facts::of(Places { proc: proc.path().into(), ..Places::default() });
+            let look = Look {
+                changes: &changes,
+                facts: &facts,
+                policy: &policy,
+                occasion: Occasion::Routine,
+            };
+            let now = Now {
+                mono: Duration::from_secs(hour * 3_600),
+                wall: Timestamp::from_millis(hour * 3_600_000),
+            };
+            forecasts = if hour % 24 == 0 { Forecasts::default() } else { forecasts };
+            risks = forecasts.update(&look, &running, now).await.unwrap();
+        }
+        drop(hours);
+        worker.wait().unwrap();
+        let top = folder.path().display().to_string();
+        let unmounted = Command::new("umount")
+            .args(["space", "inodes", "backups"])
+            .current_dir(&folder)
+            .status();
+        assert!(unmounted.unwrap().success());
+        risks.retain(|it| it.subject.starts_with(&top) || it.subject == "shop.service");
+        let texts = Vec::from_iter(
+            risks.iter().map(|it| format!("{}: {}", it.effect, it.cause).replace(&top, "")),
+        );
+        let expected = [
+            ["/inodes will have no free inodes in about", "/inodes/sessions has"],
+            ["/space will be full in about", "/space/debug.log has"],
+            ["shop will run out of memory in about", "keeps growing"],
+        ];
+        for parts in expected {
+            assert!(
+                texts.iter().any(|text| parts.iter().all(|it| text.contains(it))),
+                "{texts:#?}"
+            );
+        }
+        assert_eq!(texts.len(), expected.len(), "{texts:#?}");
     }
 }

@@ -23,10 +23,10 @@ use super::{
 };
 use crate::{
     services::uptime,
-    system::{Facts, internal::refresh_facts},
+    system::{Facts, internal::refresh_facts, service_memory::wall_clock},
 };
 use look::{Look, Occasion};
-use protocol::internal::Risk;
+use protocol::{internal::Risk, types::time::Now};
 use protocol_changes::{Services, internal::Outlook};
 use protocol_watch::internal::Ripening;
 use running::Running;
@@ -119,7 +119,8 @@ impl Look<'_> {
         self.at_services(&running, &mut memory.tests, &mut found).await?;
         found.risks.extend(boot::missing_devices(self.facts).await?);
         found.risks.extend(Box::pin(memory.certificates.update(self, &running)).await?);
-        found.risks.extend(Box::pin(memory.growth.update(self, &running)).await?);
+        let now = Now { mono: uptime(), wall: wall_clock() };
+        found.risks.extend(Box::pin(memory.growth.update(self, &running, now)).await?);
         Ok(found)
     }
 

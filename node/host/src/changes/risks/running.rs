@@ -19,7 +19,7 @@ use std::{
     sync::Arc,
 };
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Running {
     pub(super) name: String,
     pub(super) service: Arc<Service>,
@@ -27,7 +27,7 @@ pub(super) struct Running {
     pub(super) pids: Vec<i32>,
     pub(super) unit: Option<Arc<UnitState>>,
     /// The paths that its manager needs, each with its role.
-    needed: Vec<(&'static str, String)>,
+    pub(super) needed: Vec<(&'static str, String)>,
     /// Only for a container or a program.
     pub(super) gap: Option<BootGap>,
 }
