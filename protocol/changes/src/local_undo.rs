@@ -15,7 +15,7 @@ use crate::{
     suspects::earlier,
     touch::Author,
     values::is_code,
-    version::{Kind, Subject},
+    version::{Kind, State, Subject},
     writers::{is_known_setting, is_written},
 };
 use protocol_types::time::Timestamp;
@@ -321,6 +321,22 @@ impl<'a> Choice<'a> {
         Ok(plan.sentences().strip_prefix(". ").map(str::to_owned))
     }
 
+    /// If a service has loaded neither version, a failed undo has nothing to put back that is known to work.
+    fn unloaded_version(&self, change: &Change) -> Option<String> {
+        let Record { history, services, host, .. } = self.record;
+        let path = change.subject.path().filter(|_| !change.keeps_content())?;
+        services.iter().filter(|(_, it)| !it.only_accesses(path)).find_map(|(name, service)| {
+            let load = service.loads().last().filter(|at| **at < change.began_at)?;
+            let whole = history.change_since(&change.subject, *load, host)?;
+            (!State::is_same(whole.before.as_ref(), change.before.as_ref())).then(|| {
+                format!(
+                    "{name} is not known to work with either version, so it may stay down. \
+                     For the one that it has loaded, add --to {load}"
+                )
+            })
+        })
+    }
+
     fn item(&self, change: &Change, undo: &Undo) -> UndoItem {
         let (host, is_package) = (self.record.host, undo.kind() == Some(Kind::Package));
         let all = [undo].into_iter().chain(&change.exceptions);
@@ -369,6 +385,7 @@ impl<'a> Choice<'a> {
                 format!("The undo gives {} access again", Vec::from_iter(gains).join(" and "))
             }),
             effects,
+            self.unloaded_version(change),
         ];
         UndoItem {
             subject: if is_package { format!("the package {}", undo.path) } else { change.name() },

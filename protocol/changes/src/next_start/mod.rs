@@ -219,7 +219,10 @@ impl NextStart<'_> {
                     self.start_host.command(&["mv", "-nT", &other, path])
                 }
                 None if change.undo().is_some_and(|it| self.host.can_undo(&it)) => {
-                    self.start_host.command(&["hearten", "undo", path])
+                    // Without a time, only the latest edit would go back, and the one before may be wrong too.
+                    let load = self.service.loads().last().filter(|_| change.began_at < change.at);
+                    let to = load.map(|at| format!(" --to {at}")).unwrap_or_default();
+                    self.start_host.command(&["hearten", "undo", path]) + &to
                 }
                 None => String::new(),
             };

@@ -108,3 +108,13 @@ fn wrong_target_is_named() {
         ]
     );
 }
+
+#[test]
+fn preview_names_the_loaded_version_if_the_undo_would_restore_an_untried_one() {
+    let mut server = Server::new();
+    server.write(MAIN, "gzipp 1;", 500);
+    server.write(MAIN, "gzipp 2;", 900);
+    let notes = |to| server.by_root(&[MAIN], to, false).unwrap().preview.items[0].notes.concat();
+    assert!(notes(None).ends_with(&format!("add --to {}", at(100))), "{}", notes(None));
+    assert_eq!(notes(Some(100)), "");
+}

@@ -196,3 +196,14 @@ fn lack_of_its_manager_needs_no_recorded_change() {
     let found = outlook(&shop(), &[Lack { path: "/opt/shop".to_owned(), text: text.clone() }], &[]);
     assert_eq!((&found.risks[0].cause, found.risks[0].command.as_str()), (&text, ""));
 }
+
+#[test]
+fn command_takes_back_all_edits_since_the_load() {
+    let mut server = shop();
+    server.write(SETTINGS, "wrokers 4", 500);
+    server.write(SETTINGS, "wrokers 5", 600);
+    let (run, usual) = (TestRun::Failed("no luck".to_owned()), Some(TestRun::Passed));
+    let test = OwnTest { name: "shop -t".to_owned(), path: None, is_thorough: true, run, usual };
+    let risks = outlook(&server, &[], &[test]).risks;
+    assert_eq!(risks[0].command, format!("hearten undo {SETTINGS} --to {}", at(100)));
+}
