@@ -38,9 +38,11 @@ const ANYWHERE: usize = 9;
 const FORWARDS: [&str; 6] =
     ["proxy_pass", "fastcgi_pass", "uwsgi_pass", "scgi_pass", "grpc_pass", "proxypass"];
 
-const KEYWORDS: [&str; 21] = [
+const KEYWORDS: [&str; 23] = [
     "on",
     "off",
+    "enabled",
+    "disabled",
     "yes",
     "no",
     "true",

@@ -102,9 +102,8 @@ fn each_value_of_an_environment_or_a_command_is_hidden() {
 
 #[test]
 fn harmless_values_stay_readable() {
-    let text = "PORT=5432\nDB_HOST=db.example\nROOT=/srv/shop\nLEVEL=error\nOWNER=www-data\nURL=http://api.example:81/\nMODE=live";
-    let error =
-        "error: www-data can't reach db.example:5432 or api.example, see /srv/shop; it is alive";
+    let text = "PORT=5432\nDB_HOST=db.example\nROOT=/srv/shop\nLEVEL=error\nOWNER=www-data\nURL=http://api.example:81/\nMODE=live\nMAIL=disabled";
+    let error = "error: www-data can't reach db.example:5432 or api.example, see /srv/shop; it is alive, but disabled";
     let passwords = of_file(&format!("{CLOSED}a.conf"), text);
     assert_eq!(passwords.hide(error.to_owned()), error);
     // A short word is only hidden in the log of its own service.
