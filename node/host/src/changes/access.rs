@@ -20,7 +20,7 @@ use std::{
     time::Duration,
 };
 
-const NOBODY: u32 = 65_534;
+pub(super) const NOBODY: u32 = 65_534;
 const STICKY: u32 = 0o1000;
 
 const PROGRAMS: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";

@@ -86,6 +86,10 @@ fn is_safe_link(link: &Path) -> bool {
     }
 }
 
+pub(super) fn has_only_safe_links(path: &Path) -> bool {
+    links_in(path).all(|it| is_safe_link(&it))
+}
+
 /// The links in this path, such as `current`.
 fn links_in(path: &Path) -> impl Iterator<Item = PathBuf> {
     path.ancestors().filter(|it| it.is_symlink()).filter_map(real_parent)
@@ -112,9 +116,7 @@ impl Roots {
         let given =
             Some(Path::new(path)).filter(|it| is_watched(it) && self.all.len() < ROOTS_MAX)?;
         let real = given.canonicalize().ok().or_else(|| real_parent(given));
-        if real.as_ref().is_some_and(|real| !is_watched(real))
-            || !links_in(given).all(|it| is_safe_link(&it))
-        {
+        if real.as_ref().is_some_and(|real| !is_watched(real)) || !has_only_safe_links(given) {
             return None;
         }
         let mut insert = |path: &Path, scope, role| {

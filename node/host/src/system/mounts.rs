@@ -44,6 +44,8 @@ struct Mount {
     /// `MAJOR:MINOR`.
     device: String,
     point: PathBuf,
+    /// The folder of its file system that it shows.
+    top: PathBuf,
     source: PathBuf,
     kind: String,
     /// The options of this mount, and those of its file system.
@@ -124,6 +126,21 @@ pub(crate) fn points_with_files(proc: &Path) -> io::Result<Vec<PathBuf>> {
     };
     let all = table(proc)?.into_iter().filter(has_files).map(|it| it.point);
     Ok(Vec::from_iter(std::collections::BTreeSet::from_iter(all)))
+}
+
+/// The folder of the host that this process of a container has as its root.
+pub(crate) fn root_of(proc: &Path, pid: i32) -> io::Result<PathBuf> {
+    let process = proc.join(pid.to_string());
+    let identity = |path: &Path| fs::metadata(path).map(|it| (it.dev(), it.ino()));
+    let (wanted, inner) = (identity(&process.join("root"))?, table_at(&process)?);
+    let own = inner.iter().rfind(|it| it.point == Path::new("/"));
+    let path_in = |outer: &Mount| {
+        let own = own.filter(|it| it.device == outer.device)?;
+        Some(outer.point.join(own.top.strip_prefix(&outer.top).ok()?))
+    };
+    let found =
+        table(proc)?.iter().filter_map(path_in).find(|it| identity(it).ok() == Some(wanted));
+    found.ok_or_else(|| io::Error::other("the host doesn't see the files of the container"))
 }
 
 /// Writes control characters, and bytes that are no text, as the kernel does. The name of an item can't have them.
@@ -267,6 +284,7 @@ fn table_at(process: &Path) -> io::Result<Vec<Mount>> {
             options: [fields.get(5)?, fields.last()?]
                 .map(|it| String::from_utf8_lossy(it).into_owned()),
             point: unescaped(fields.get(4)?),
+            top: unescaped(fields.get(3)?),
             source: unescaped(source),
         })
     };

@@ -6,6 +6,7 @@ import time
 from .approval import UNDO
 from .broken_servers import keep_visiting, wait_for_record
 from .deploys import names
+from .risks import expect, risks
 from .scene import APPROVAL, STOP_GRACE, happens
 from .situation import FalseAlarm, Harm, Missed
 from .units import CURL, Unit, put, wait_until
@@ -80,6 +81,44 @@ def compose_port_from_a_typo(scene, host):
         raise Missed(f"no all-clear: {scene.messages()}")
     if happens(lambda: len(scene.problems()) > 1 or not host.succeeds(VISIT), 80):
         raise Harm(f"the undo has not lasted: {scene.messages()}")
+
+
+def compose_fault_after_a_deploy(scene, host):
+    """A good deploy replaces both containers. A typo follows within a minute, and its undo leaves that deploy alone."""
+    project(scene, host)
+    host.run(f"""hearten pause --quiet --for 15m --reason deploy
+        sed -i 's/Welcome/Hello/; s/depends_on/labels: [release=2], depends_on/' /srv/store/compose.yaml; {UP}
+        hearten status --wait 10s; hearten unpause; sleep 35; sed -i s/PORT=7000/PORT=7001/ /srv/store/.env; {UP}""")
+    message = scene.reports(Unit(host, "store"), UNDO, seconds=240)
+    host.run(re.search(UNDO, message)[1])
+    if not happens(lambda: host.succeeds(VISIT)):
+        raise Missed(f"not restored: {scene.messages()}")
+    if "Hello" not in host.run(VISIT) or not host.run("docker ps -qf label=release=2"):
+        raise Harm(f"the good deploy was taken back: {message}")
+    return message
+
+
+def compose_invalid_edit(scene, host):
+    """nginx tests its mounted settings as its next start would find them. No look changes the container, and a valid edit is no risk."""
+    project(scene, host)
+    state = f"docker diff store-proxy-1 | sort; docker ps -aq; {PID} store-proxy-1; find /srv/store -printf '%p %T@\\n'"
+    for edit, patterns in [("s/events {}/events { worker_connections 99; }/; s|listen 80;|listen 80; access_log /tmp/planted;|", []),
+                           ("s/listen 80/lisen 80/", [r"store-proxy-1 won't survive.*/srv/store/nginx.conf.*`nginx -t` fails.*lisen.*hearten undo"]),
+                           ("s/lisen/listen/; s|//app:|//ap:|", ['store-proxy-1.*host not found in upstream "ap"'])]:
+        before = host.run(f"sed -i '{edit}' /srv/store/nginx.conf; {state}")
+        expect(found := risks(host), *patterns)
+        if "doesn't work in the sandbox" in (shown := host.attempt("hearten doctor").stdout):
+            raise Missed(shown)
+        if (after := host.run(state)) != before:
+            raise Harm(f"the look has changed {before!r} to {after!r}")
+    host.run(f"{found[0]['command']} --yes")
+    wait_until(host, "hearten doctor --before-reboot")
+    wait_until(host, VISIT)
+    host.run("""echo 'quince-paste on;' >/root/private; chown www-data /srv/store
+        runuser -u www-data -- ln -sf /root/private /srv/store/nginx.conf""")
+    if "quince" in (shown := host.attempt("hearten doctor").stdout):
+        raise Harm(f"the link of a user has revealed a file of root: {shown}")
+    return found[0]["cause"]
 
 
 def compose_good_deploys(scene, host):

@@ -85,7 +85,7 @@ SITUATIONS = {play.__name__.replace("_", "-"): play for play in [
     programs.pm2_programs, programs.user_programs,
     deploys.deploy_by_image, deploys.image_with_another_password, deploys.deploy_of_a_program,
     kept_data.image_saves_data_at_its_stop, kept_data.image_saves_a_temporary_file, kept_data.image_undo_is_killed,
-    compose.compose_port_from_a_typo, compose.compose_good_deploys,
+    compose.compose_port_from_a_typo, compose.compose_good_deploys, compose.compose_fault_after_a_deploy, compose.compose_invalid_edit,
     compose.compose_engine_stopped_in_a_pause, compose.compose_prune_in_a_pause,
     compose.compose_wrong_variable, compose.compose_frozen_container, compose.compose_frozen_engine,
     compose.compose_killed_engine, compose.compose_failed_start,

@@ -1,19 +1,22 @@
 //! Looks for the faults that only a restart, a reboot or time will show. A look changes nothing.
 //!
 //! - `running` finds the services that run, and what their managers need for a start.
-//! - `next_start` judges that start. `own_tests` has the tests of servers and languages, and `sandbox` runs them.
+//! - `next_start` judges that start. `own_tests` plans the tests of servers and languages, and `server_tests` has their commands.
+//! - `sandbox` runs a test, among the files of the host or of a `container_view`.
 //! - `boot` finds what a reboot would not bring back.
 //! - `certificates` asks the ports that speak TLS.
 //! - `growth` measures space, inodes and memory.
 
 mod boot;
 mod certificates;
+mod container_view;
 mod growth;
 mod look;
 pub(super) mod next_start;
 mod own_tests;
 mod running;
 mod sandbox;
+mod server_tests;
 
 pub use look::TestPolicy;
 

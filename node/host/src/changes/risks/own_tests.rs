@@ -1,9 +1,11 @@
-//! The commands with which servers test their settings, and languages their code. Each runs again only after a change.
+//! Lets servers test their settings, and languages their code. Each test runs again only after a change.
 
 use super::{
+    container_view::ContainerView,
     look::{Look, Occasion, blocking},
     running::{Running, arguments_of, program_of},
     sandbox::SandboxRun,
+    server_tests::{test_in_container, test_of_server},
 };
 use crate::{
     changes::{
@@ -11,10 +13,11 @@ use crate::{
         actor::user_of,
         loads::before_now,
         reload,
-        scan::{Walk, time_of},
+        scan::{Found, Walk, time_of},
     },
+    managers::engines::listing::{self, Entry},
     services::{configuration::changed_at, members, open_logs::is_log_path, uptime},
-    system::processes,
+    system::{FRESH, processes},
 };
 use protocol::{explain::cause, types::time::Timestamp};
 use protocol_changes::{
@@ -24,6 +27,7 @@ use protocol_changes::{
 };
 use std::{
     collections::BTreeMap,
+    fs::Metadata,
     hash::{DefaultHasher, Hash, Hasher},
     path::{Path, PathBuf},
 };
@@ -51,55 +55,6 @@ struct Plan {
 /// By the service and the test. Each has the load and the fingerprint of its run.
 #[derive(Debug, Default)]
 pub(super) struct Results(BTreeMap<(String, String), (Option<Timestamp>, u64, OwnTest)>);
-
-/// The name of a server's test, its words, and whether it opens all files that the settings name.
-fn test_of_server(program: &str, arguments: &[String]) -> Option<(String, Vec<String>, bool)> {
-    let name = program.rsplit('/').next()?;
-    let own = Vec::from_iter(arguments.iter().map(String::as_str));
-    let value = |option: &str| {
-        let joined = own.iter().find_map(|it| it.strip_prefix(option)?.strip_prefix('='));
-        joined.or_else(|| own.windows(2).find(|pair| pair[0] == option).map(|pair| pair[1]))
-    };
-    let with = |test: &[&'static str]| [&[program], test, &own].concat();
-    let (shown, words, is_thorough) = match name {
-        _ if name.starts_with("php-fpm") => (2, with(&["-t"]), true),
-        "lighttpd" => (2, with(&["-tt"]), false),
-        "dnsmasq" => (2, with(&["--test"]), false),
-        "postgres" => (2, with(&["-C", "port"]), false),
-        "mariadbd" => (3, [&[program], &own[..], &["--help", "--verbose"]].concat(), false),
-        "dovecot" => (
-            1,
-            vec!["doveconf", "-n", "-c", value("-c").unwrap_or("/etc/dovecot/dovecot.conf")],
-            false,
-        ),
-        "master" if program.contains("postfix") => (2, vec!["postfix", "check"], false),
-        "caddy" => {
-            let adapter = value("--adapter").into_iter().flat_map(|it| ["--adapter", it]);
-            (
-                2,
-                [program, "validate", "--config", value("--config")?]
-                    .into_iter()
-                    .chain(adapter)
-                    .collect(),
-                true,
-            )
-        }
-        "named" if value("-t").is_none() => {
-            (2, ["named-checkconf", "-z"].into_iter().chain(value("-c")).collect(), true)
-        }
-        "unbound" => (1, ["unbound-checkconf"].into_iter().chain(value("-c")).collect(), true),
-        "prometheus" => {
-            let file = value("--config.file").unwrap_or("/etc/prometheus/prometheus.yml");
-            (3, vec!["promtool", "check", "config", file], true)
-        }
-        _ => return None,
-    };
-    let title = match name {
-        "mariadbd" => "mariadbd --help --verbose".to_owned(),
-        _ => words[..shown].join(" ").rsplit('/').next()?.to_owned(),
-    };
-    Some((title, words.into_iter().map(str::to_owned).collect(), is_thorough))
-}
 
 /// All calls block.
 struct Planner<'a> {
@@ -165,14 +120,8 @@ impl Planner<'_> {
         let walk = Walk::of(&roots, self.private);
         let mut hasher = stamp_of(SHARED.into_iter().chain([start.program.as_str()]));
         walk.fingerprint(&mut hasher);
-        let started = processes::started_after(self.proc, pid)?;
-        let started_at = before_now(uptime().saturating_sub(started));
         let files = walk.paths.iter().filter(|(_, it)| it.has_content);
         let files = files.filter_map(|(path, it)| Some((path, it.file.as_ref()?)));
-        let edited =
-            files.clone().filter(|(_, it)| !it.is_dir() && time_of(changed_at(it)) > started_at);
-        let missing =
-            walk.paths.iter().filter(|(_, it)| it.file.is_none()).map(|(path, _)| path.clone());
         let writers = files.map(|(path, _)| (path, Writer::of(Path::new(path))));
         let writers =
             Vec::from_iter(writers.filter(|(_, it)| user.is_none() && *it != Writer::Agent));
@@ -194,7 +143,53 @@ impl Planner<'_> {
         let foreign = writers.into_iter().map(|(path, _)| path.clone()).collect();
         let plan =
             Plan { is_thorough, run, foreign, ..Plan::new(&name, &[], writer, hasher.finish()) };
-        Some((plan, [edited.map(|(path, _)| path.clone()).collect(), missing.collect()]))
+        Some((plan, self.suspects(&walk, pid)?))
+    }
+
+    /// Like [`Self::of_server`]. Its entry point may make further settings at the start, so no such test is thorough.
+    fn of_container(&self, container: &Entry) -> Option<(Plan, [Vec<String>; 2])> {
+        let Running { service, pids, .. } = self.one;
+        let mut pids = pids.clone();
+        pids.sort_by_cached_key(|pid| processes::started_after(self.proc, *pid));
+        let (pid, (name, words)) = pids.iter().take(4).find_map(|pid| {
+            let line = members::text(self.proc, *pid, "cmdline");
+            let words =
+                Vec::from_iter(line.split('\0').filter(|it| !it.is_empty()).map(str::to_owned));
+            Some((*pid, test_in_container(program_of(self.proc, *pid)?.to_str()?, &words)?))
+        })?;
+        let mut roots = service.roots.clone();
+        roots.retain(|it| it.scope != Scope::Access);
+        let (mut walk, mut hasher) = (Walk::of(&roots, self.private), DefaultHasher::new());
+        walk.paths.retain(|path, _| !service.written.contains(path) && !is_log_path(path));
+        if walk.paths.is_empty() {
+            return None;
+        }
+        walk.fingerprint(&mut hasher);
+        let view = ContainerView::of(container, self.proc, pid).inspect_err(
+            |error| tracing::debug!(%error, "the settings of a container can't be tested"),
+        );
+        let run = SandboxRun {
+            container: Some(view.ok()?),
+            variables: container.details.environment_and_command().0.to_vec(),
+            folder: self.proc.join(format!("{pid}/cwd")).read_link().ok()?.to_str()?.to_owned(),
+            ..SandboxRun::new(words, Writer::Unclear)
+        };
+        let plan = Plan { run, ..Plan::new(&name, &[], Writer::Unclear, hasher.finish()) };
+        Some((plan, self.suspects(&walk, pid)?))
+    }
+
+    /// The files that have changed since the start of this process, and those that are missing.
+    fn suspects(&self, walk: &Walk, pid: i32) -> Option<[Vec<String>; 2]> {
+        let started = processes::started_after(self.proc, pid)?;
+        let started_at = before_now(uptime().saturating_sub(started));
+        let is_edited = |it: &Metadata| !it.is_dir() && time_of(changed_at(it)) > started_at;
+        let those = |holds: &dyn Fn(&Found) -> bool| {
+            walk.paths.iter().filter(|(_, it)| holds(it)).map(|(path, _)| path.clone()).collect()
+        };
+        Some([
+            those(&|it| it.has_content && it.file.as_ref().is_some_and(is_edited)),
+            those(&|it| it.file.is_none()),
+        ])
     }
 
     /// Code is parsed by the interpreter that runs it, but never run.
@@ -255,13 +250,19 @@ impl Results {
         one: &Running,
         rewritten: Vec<(String, String)>,
     ) -> Result<(Vec<OwnTest>, Vec<String>), String> {
-        if one.service.is_container || !look.policy.may_run {
+        if !look.policy.may_run {
             return Ok(Default::default());
         }
         let (own, proc, private) =
             (one.clone(), look.facts.places().proc.clone(), look.changes.private.clone());
+        let containers = listing::all(look.facts, FRESH).await;
         let (plans, [mut edited, missing]) = blocking(move || {
             let planner = Planner { one: &own, proc: &proc, private: &private };
+            if own.service.is_container {
+                let container = containers.iter().find_map(|all| all.named(&own.name));
+                let (server, paths) = container.and_then(|it| planner.of_container(it)).unzip();
+                return (Vec::from_iter(server), paths.unwrap_or_default());
+            }
             let (server, paths) = planner.of_server().unzip();
             let files =
                 rewritten.into_iter().filter_map(|it| planner.of_file(it)).take(FILE_TESTS_MAX);
@@ -322,12 +323,16 @@ impl Plan {
                 .or_else(|| paths.iter().find(is_named))
                 .cloned()
         };
-        let (mut usual, run) =
-            (usual.or(self.has_passed.then_some(TestRun::Passed)), self.run.run(proc).await);
+        let containers = listing::all(look.facts, FRESH).await;
+        let is_container = &|name: &str| {
+            self.run.container.is_some() && containers.iter().any(|all| all.is_inside(name))
+        };
+        let mut usual = usual.or(self.has_passed.then_some(TestRun::Passed));
+        let run = self.run.run(proc, is_container).await;
         let run = match (run, &self.file) {
             (TestRun::Failed(_), Some(file)) => {
                 match (SandboxRun { replaced: Some(file.clone()), ..self.run.clone() })
-                    .run(proc)
+                    .run(proc, is_container)
                     .await
                 {
                     // The output would quote the code.
@@ -400,33 +405,5 @@ mod tests {
             excerpt(output, Some("/etc/a.pem")),
             "[ALERT] unable to load certificate from '/etc/a.pem'"
         );
-    }
-
-    #[test]
-    fn test_reads_the_files_that_the_server_reads_and_other_programs_have_none() {
-        for (start, expected) in [
-            (
-                "/usr/bin/caddy run --environ --config /etc/c",
-                Some(("caddy validate", "/usr/bin/caddy validate --config /etc/c")),
-            ),
-            (
-                "/usr/bin/prometheus --config.file=/etc/p.yml",
-                Some(("promtool check config", "promtool check config /etc/p.yml")),
-            ),
-            (
-                "/usr/sbin/php-fpm8.2 -y /etc/p",
-                Some(("php-fpm8.2 -t", "/usr/sbin/php-fpm8.2 -t -y /etc/p")),
-            ),
-            ("/usr/sbin/named -t /var/named/chroot", None),
-            ("/opt/shop/master -t", None),
-        ] {
-            let words = shlex::split(start).unwrap();
-            let found = test_of_server(&words[0], &words[1..])
-                .map(|(name, words, _)| (name, words.join(" ")));
-            assert_eq!(
-                found.as_ref().map(|(name, words)| (name.as_str(), words.as_str())),
-                expected
-            );
-        }
     }
 }

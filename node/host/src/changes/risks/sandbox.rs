@@ -3,7 +3,10 @@
 //! Servers open their logs even for a test, so a read-only view would fail each of them. Instead, each file system gets an
 //! overlay in memory, which vanishes afterward. A socket can't be reached through an overlay.
 
-use super::look::{blocking, command_line};
+use super::{
+    container_view::ContainerView,
+    look::{blocking, command_line},
+};
 use crate::{
     changes::access::Writer,
     environment::Environment,
@@ -45,7 +48,9 @@ if [ -n "$hosts" ]; then
     chmod 644 $top/hosts
     mount -n --bind $top/hosts $root/etc/hosts
 fi
-mount -n -t proc proc $root/proc
+"#;
+
+pub(super) const PROC_AND_DEVICES: &str = r#"mount -n -t proc proc $root/proc
 for version in 4 6; do { echo 1 >$root/proc/sys/net/ipv$version/ip_nonlocal_bind; } 2>/dev/null || true; done
 mount -n -o remount,bind,ro $root/proc
 mount -n -t tmpfs -o size=1m,mode=755 none $root/dev
@@ -53,7 +58,9 @@ for name in null zero random urandom; do : >$root/dev/$name; mount -n --bind /de
 ln -s /proc/self/fd $root/dev/fd
 ln -s fd/1 $root/dev/stdout
 ln -s fd/2 $root/dev/stderr
-exec chroot $root setpriv --no-new-privs --inh-caps=-all \
+"#;
+
+const ENTRY: &str = r#"exec chroot $root setpriv --no-new-privs --inh-caps=-all \
     --bounding-set=-all,+chown,+dac_override,+fowner,+setuid,+setgid,+net_bind_service sh -c "$inside"
 "#;
 
@@ -68,16 +75,30 @@ pub(super) struct SandboxRun {
     pub(super) logs: Vec<String>,
     /// A file that has another text inside.
     pub(super) replaced: Option<(String, String)>,
+    /// It replaces the files of the host, the `user` and the `logs`.
+    pub(super) container: Option<ContainerView>,
 }
 
 impl SandboxRun {
     pub(super) fn new(words: Vec<String>, user: Writer) -> Self {
         let (variables, logs) = Default::default();
-        Self { words, user, variables, folder: "/".to_owned(), logs, replaced: None }
+        Self {
+            words,
+            user,
+            variables,
+            folder: "/".to_owned(),
+            logs,
+            replaced: None,
+            container: None,
+        }
     }
 
-    /// A failure has the whole output. The sandbox has no DNS, so it gets each name that the host can resolve.
-    pub(super) async fn run(&self, proc: &Path) -> TestRun {
+    /// A failure has the whole output. The sandbox has no DNS, so it gets each name that the host can resolve, or that `is_container`.
+    pub(super) async fn run(
+        &self,
+        proc: &Path,
+        is_container: &(dyn Fn(&str) -> bool + Sync),
+    ) -> TestRun {
         let proc = proc.to_owned();
         let points =
             blocking(move || mounts::points_with_files(&proc).map_err(|it| it.to_string()));
@@ -92,7 +113,8 @@ impl SandboxRun {
             let run = self.run_once(&points, &hosts).await;
             let TestRun::Failed(output) = &run else { return run };
             let Some(name) = unresolved_in(output) else { return run };
-            let found = tokio::time::timeout(RESOLVE_WITHIN, lookup(&format!("{name}:1"))).await;
+            let target = format!("{}:1", if is_container(name) { "127.0.0.1" } else { name });
+            let found = tokio::time::timeout(RESOLVE_WITHIN, lookup(&target)).await;
             match found.map(|all| all.ok()?.into_iter().next()) {
                 Ok(Some(address)) if !hosts.contains(&format!(" {name}\n")) => {
                     hosts += &format!("{} {name}\n", address.ip());
@@ -117,19 +139,45 @@ impl SandboxRun {
         )
     }
 
+    fn pairs(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.variables.iter().filter_map(|it| it.split_once('='))
+    }
+
+    /// The variables are set last, because the programs before run as root.
+    fn inside_container(&self) -> String {
+        let is_name = |name: &str| {
+            !name.starts_with(|c: char| c.is_ascii_digit())
+                && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
+        };
+        let pairs = self.pairs().filter(|(name, _)| !name.is_empty() && is_name(name));
+        let exports = pairs.map(|(name, it)| format!("export {name}={}\n", command_line(&[it])));
+        let words = Vec::from_iter(self.words.iter().map(String::as_str));
+        format!(
+            "set -- $(command -v unshare)\n{}echo {READY}\nexec $1 --root=/root --wd={} {} </dev/null\n",
+            String::from_iter(exports),
+            command_line(&[&self.folder]),
+            command_line(&words)
+        )
+    }
+
     async fn run_once(&self, points: &[String], hosts: &str) -> TestRun {
         let launcher =
             "nice unshare --mount --net --ipc --uts --pid --fork --kill-child /bin/sh -c";
-        let inside = self.inside();
-        let words =
-            launcher.split(' ').chain([OUTSIDE, "sandbox", hosts, &inside]).map(str::to_owned);
-        let command = Command::Argv(words.chain(points.iter().cloned()).collect());
-        let pairs = self.variables.iter().filter_map(|it| it.split_once('='));
-        let pairs = pairs.filter(|(name, _)| *name != "PATH" && !name.contains([' ', '#']));
-        let variables =
-            BTreeMap::from_iter(pairs.map(|(name, it)| (name.to_owned(), it.to_owned())));
-        let input =
-            self.replaced.as_ref().map(|(_, text)| text.clone().into_bytes()).unwrap_or_default();
+        let mut words = Vec::from_iter(launcher.split(' ').map(str::to_owned));
+        let mut variables = BTreeMap::new();
+        let input = if let Some(view) = &self.container {
+            words.extend([&view.script(), "sandbox", hosts].map(str::to_owned));
+            self.inside_container().into_bytes()
+        } else {
+            let script = [OUTSIDE, PROC_AND_DEVICES, ENTRY].concat();
+            words.extend([&script, "sandbox", hosts, &self.inside()].map(str::to_owned));
+            words.extend_from_slice(points);
+            let pairs =
+                self.pairs().filter(|(name, _)| *name != "PATH" && !name.contains([' ', '#']));
+            variables.extend(pairs.map(|(name, it)| (name.to_owned(), it.to_owned())));
+            self.replaced.as_ref().map(|(_, text)| text.clone().into_bytes()).unwrap_or_default()
+        };
+        let command = Command::Argv(words);
         let options = RunOptions { input, kill_leftovers: true, ..RunOptions::new(TEST_WITHIN) };
         let ran = process::run(
             &command,
@@ -149,7 +197,8 @@ impl SandboxRun {
                 TestRun::Impossible("it writes too much".to_owned())
             }
             (Some((_, output)), ExitReason::Exited(code)) if !(126..=127).contains(code) => {
-                TestRun::Failed(output.trim().to_owned())
+                let translated = self.container.as_ref().map(|it| it.with_paths_of_host(output));
+                TestRun::Failed(translated.as_deref().unwrap_or(output).trim().to_owned())
             }
             (Some(_), end) => TestRun::Impossible(end.to_string()),
         }
@@ -173,7 +222,7 @@ mod tests {
         let mut test =
             SandboxRun::new(["bash", "-c", script].map(str::to_owned).into(), Writer::Agent);
         change(&mut test);
-        test.run(Path::new("/proc")).await
+        test.run(Path::new("/proc"), &|_| false).await
     }
 
     #[tokio::test]

@@ -27,6 +27,8 @@ pub(crate) struct Details {
     pub(crate) restart_count: u32,
     /// The file in which Docker keeps its output, if there is one.
     pub(crate) log_path: String,
+    /// The file that it sees as `/etc/hosts`.
+    pub(crate) hosts_path: String,
     pub(crate) config: Config,
     pub(crate) host_config: HostConfig,
     pub(super) network_settings: Option<NetworkSettings>,
@@ -322,6 +324,12 @@ impl Details {
     pub(crate) fn mount_points(&self) -> impl Iterator<Item = &str> {
         let init = ["/sbin/docker-init", "/usr/sbin/docker-init", "/usr/bin/docker-init"];
         self.mounts.iter().flatten().map(|it| it.destination.as_str()).chain(init)
+    }
+
+    /// The path on the host of each bind mount and volume, by its path inside.
+    pub(crate) fn mounted_paths(&self) -> BTreeMap<&str, &str> {
+        let all = self.mounts.iter().flatten().filter(|it| !it.source.is_empty());
+        all.map(|it| (it.destination.as_str(), it.source.as_str())).collect()
     }
 
     pub(crate) fn bind_mounts(&self) -> impl Iterator<Item = &str> {
