@@ -53,10 +53,11 @@ impl Passwords {
         let mut servers = ServerAddresses(connections.map(|it| it.ip().to_canonical()).collect());
         values.names.iter().for_each(|name| servers.add_from(name));
         let paths = history.subjects().filter_map(|subject| Some((subject, subject.path()?)));
-        for (subject, path) in
-            paths.filter(|(_, path)| services.iter().any(|it| it.role_of(path).is_some()))
-        {
-            values.names.extend(path.split('/').map(str::to_owned));
+        let paths = Vec::from_iter(
+            paths.filter(|(_, path)| services.iter().any(|it| it.role_of(path).is_some())),
+        );
+        paths.iter().for_each(|(_, path)| values.add_path(path));
+        for (subject, path) in paths {
             let is_page = services.iter().any(|it| it.served_root(path).is_some());
             for state in history.states(subject).filter(|it| it.kind == crate::Kind::File) {
                 if let Some(text) = host.text(&state.content) {

@@ -94,6 +94,8 @@ pub(crate) struct Values {
     pub(crate) all: BTreeMap<String, Guess>,
     /// The names of settings, users, hosts and files. They are no secret.
     pub(crate) names: BTreeSet<String>,
+    /// The folder and the name of each recorded file. A container has them below another path.
+    ends_of_paths: BTreeSet<String>,
 }
 
 pub fn is_code(path: &str) -> bool {
@@ -162,6 +164,19 @@ fn regex(pattern: &str) -> Regex {
 impl Values {
     pub(crate) fn with_names(names: BTreeSet<String>) -> Self {
         Self { names, ..Self::default() }
+    }
+
+    /// Messages name this file, so no part of its path counts as a secret. Call it before any value is added.
+    pub(crate) fn add_path(&mut self, path: &str) {
+        self.names.extend(path.split('/').chain(path.split(['/', '.'])).map(str::to_owned));
+        self.ends_of_paths.extend(end_of_path(path).map(str::to_owned));
+    }
+
+    fn is_recorded_file(&self, value: &str) -> bool {
+        let is_plain = |c: char| c.is_ascii_lowercase() || "/._-".contains(c);
+        let end = end_of_path(value).filter(|it| self.ends_of_paths.contains(*it));
+        let start = end.and_then(|it| value.strip_suffix(it));
+        value.starts_with('/') && start.is_some_and(|it| it.chars().all(is_plain))
     }
 
     /// Without the names, unless a key calls one a password.
@@ -301,6 +316,7 @@ impl Values {
             || is_reference(value)
             || is_switch(value)
             || value.split(':').all(is_place)
+            || self.is_recorded_file(value)
         {
             return;
         }
@@ -343,6 +359,11 @@ impl Values {
             }
         }
     }
+}
+
+/// Its last two parts.
+fn end_of_path(path: &str) -> Option<&str> {
+    path.get(path.rmatch_indices('/').nth(1)?.0..)
 }
 
 /// A variable, which only stands for a value.

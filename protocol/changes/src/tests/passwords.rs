@@ -167,3 +167,24 @@ fn huge_number_has_secret_parts_only_with_a_key_or_in_a_closed_file() {
         assert_eq!(passwords.hide(number[..20].to_owned()) == "[redacted]", has_parts, "{before}");
     }
 }
+
+#[test]
+fn path_of_a_file_stays_readable_if_a_container_has_it_elsewhere() {
+    const SETTINGS: &str = "/etc/nginx/config/mosquitto.conf";
+    let mut server = Server::new();
+    server.write("/etc/nginx/config/logins", "", 1);
+    server.write(
+        SETTINGS,
+        "password_file /mosquitto/config/logins\ntoken /t7Rq2mVb9/config/logins",
+        1,
+    );
+    let command = "podman run mosquitto -c /mosquitto/config/mosquitto.conf";
+    let given = Given {
+        commands: [command.split(' ').map(str::to_owned).collect()].into(),
+        ..Given::default()
+    };
+    let services = Vec::from_iter(server.services.values());
+    let passwords = Passwords::with_given(&server.history, &services, &[&given], &Copies);
+    assert_eq!(passwords.hide(format!("restore {SETTINGS}")), format!("restore {SETTINGS}"));
+    assert_hidden(&passwords, "t7Rq2mVb9", "a token before the name of a file");
+}
