@@ -141,7 +141,7 @@ impl ContainerView {
             }
             script += &line(&["cover"], inside);
         }
-        // In place of root, a user without files of its own may read and write all in the view.
+        // If the server runs as root, its test runs as `nobody`, with access to all files of the view.
         let (ids, more) = match &self.ids[..] {
             [] => (&[NOBODY; 2][..], ",+dac_override"),
             own => (own, ""),
