@@ -206,6 +206,12 @@ impl Change {
             && (self.after.is_none() || self.keeps_content() || self.dangles)
     }
 
+    /// Whether the earlier content of a file is needed, and only its hash is known.
+    pub(crate) fn lacks_copy(&self, host: &dyn Host) -> bool {
+        let earlier = self.files[0].as_ref().filter(|it| it.kind == Kind::File);
+        !self.keeps_content() && earlier.is_some_and(|it| host.text(&it.content).is_none())
+    }
+
     fn has_new_line_ends(&self) -> bool {
         self.texts.as_ref().is_some_and(|[a, b]| !a.contains("\r\n") && b.contains("\r\n"))
     }

@@ -10,6 +10,7 @@ use crate::{
     installers::command_for,
     offer::in_order,
     plan::Planner,
+    ranking::ServiceNow,
     releases::install_command,
     service::{Service, Services, is_below},
     suspects::earlier,
@@ -66,6 +67,9 @@ pub struct LocalUndo {
     /// The services that have one of its paths.
     pub services: Vec<String>,
     pub preview: UndoPreview,
+    /// These run, and would get an earlier edit that they have never loaded. They go on as they are, because a failure
+    /// would leave nothing to put back that works.
+    pub spared: BTreeSet<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -111,16 +115,29 @@ struct Choice<'a> {
 }
 
 impl Record<'_> {
-    pub fn local_undo(self, request: &UndoRequest) -> Result<LocalUndo, NoWayBack> {
+    /// `states` has the services that would load it, as far as they are known.
+    pub fn local_undo(
+        self,
+        request: &UndoRequest,
+        states: &[ServiceNow],
+    ) -> Result<LocalUndo, NoWayBack> {
         let choice = Choice::of(self, request)?;
         let to =
             request.to.or_else(|| choice.before_latest_change()).ok_or(NoWayBack::Unchanged)?;
-        let (mut all, mut items) = (Vec::new(), Vec::new());
+        let (mut all, mut items, mut spared) = (Vec::new(), Vec::new(), BTreeSet::new());
         for change in choice.changes_since(to) {
             for undo in choice.undos_of(&change) {
-                let item = choice.item(&change, &undo);
+                let mut item = choice.item(&change, &undo);
                 if item.stays.is_none() {
                     all.extend([undo].into_iter().chain(change.exceptions.iter().cloned()));
+                    for now in states.iter().filter(|it| choice.has_loaded_neither(it, &change)) {
+                        spared.insert(now.name.clone());
+                        item.notes.push(format!(
+                            "{} goes on as it is, because it has loaded neither version. \
+                             For the one that it has loaded, add --to {}",
+                            now.name, now.loaded_at
+                        ));
+                    }
                 }
                 items.push(item);
             }
@@ -136,13 +153,15 @@ impl Record<'_> {
                 _ => has(service, it),
             };
             let all = self.services.iter();
-            let own = all.filter(|(name, service)| undo.iter().any(|it| is_its(name, service, it)));
+            let own = all.filter(|(name, service)| {
+                !spared.contains(*name) && undo.iter().any(|it| is_its(name, service, it))
+            });
             Vec::from_iter(own.map(|(name, _)| name.clone()))
         };
         let loads = names(&|service, it| !it.keeps_content() && !service.only_accesses(&it.path));
         let services = names(&|service, it| service.role_of(&it.path).is_some());
         let preview = UndoPreview { change: Undo::digest(&undo), to, items, loads };
-        Ok(LocalUndo { undo, services, preview })
+        Ok(LocalUndo { undo, services, preview, spared })
     }
 }
 
@@ -321,20 +340,19 @@ impl<'a> Choice<'a> {
         Ok(plan.sentences().strip_prefix(". ").map(str::to_owned))
     }
 
-    /// If a service has loaded neither version, a failed undo has nothing to put back that is known to work.
-    fn unloaded_version(&self, change: &Change) -> Option<String> {
+    /// Whether it runs with neither version of this file.
+    fn has_loaded_neither(&self, now: &ServiceNow, change: &Change) -> bool {
         let Record { history, services, host, .. } = self.record;
-        let path = change.subject.path().filter(|_| !change.keeps_content())?;
-        services.iter().filter(|(_, it)| !it.only_accesses(path)).find_map(|(name, service)| {
-            let load = service.loads().last().filter(|at| **at < change.began_at)?;
-            let whole = history.change_since(&change.subject, *load, host)?;
-            (!State::is_same(whole.before.as_ref(), change.before.as_ref())).then(|| {
-                format!(
-                    "{name} is not known to work with either version, so it may stay down. \
-                     For the one that it has loaded, add --to {load}"
-                )
-            })
-        })
+        let path = change.subject.path().filter(|_| !change.keeps_content());
+        let loads =
+            services.get(&now.name).zip(path).is_some_and(|(it, path)| !it.only_accesses(path));
+        // Its edits may have canceled each other.
+        let whole = history.change_since(&change.subject, now.loaded_at, host);
+        let loaded = whole.as_ref().map_or(&change.after, |it| &it.before);
+        loads
+            && now.down_since.is_none()
+            && now.loaded_at < change.began_at
+            && !State::is_same(loaded.as_ref(), change.before.as_ref())
     }
 
     fn item(&self, change: &Change, undo: &Undo) -> UndoItem {
@@ -385,7 +403,6 @@ impl<'a> Choice<'a> {
                 format!("The undo gives {} access again", Vec::from_iter(gains).join(" and "))
             }),
             effects,
-            self.unloaded_version(change),
         ];
         UndoItem {
             subject: if is_package { format!("the package {}", undo.path) } else { change.name() },

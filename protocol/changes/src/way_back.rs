@@ -15,7 +15,6 @@ use crate::{
     redaction::Privacy,
     service::{Services, is_below},
     suspects::{Link, ONE_CHANGE_WITHIN, Ranked},
-    values::is_code,
     version::{Kind, Subject},
     writers::{is_known_setting, is_written},
 };
@@ -42,6 +41,8 @@ pub(crate) enum Objection {
     Data,
     /// Likewise, on a host without fanotify.
     UnknownWriter,
+    /// It is no text, or has a key.
+    NoCopy,
     Credentials,
     /// Another change may be the cause.
     Rival(String),
@@ -128,6 +129,9 @@ impl fmt::Display for WayBack {
             Objection::Data => write!(f, "{path} may be data"),
             Objection::UnknownWriter => {
                 write!(f, "{path} may be data: without fanotify, its writer is not known")
+            }
+            Objection::NoCopy => {
+                write!(f, "the host keeps no copy of {path}, which has a key or is no text")
             }
             Objection::Credentials => {
                 write!(f, "{path} may have got another password, key or list of users")
@@ -248,6 +252,9 @@ impl Failure<'_> {
                     );
                 }
                 Some(Objection::Dependencies) => return installation_for(&one.change),
+                Some(Objection::Data) if one.change.lacks_copy(self.host) => {
+                    return WayBack::Left(path_of(one), Objection::NoCopy);
+                }
                 Some(Objection::Data) if self.history.lacks_fanotify => {
                     return WayBack::Left(path_of(one), Objection::UnknownWriter);
                 }
@@ -393,7 +400,9 @@ impl Failure<'_> {
             Some(Objection::Credentials)
         } else if change.is_loss()
             && !is_named
-            && !(self.is_program(one) && change.after.is_some() && is_code(&undo.path))
+            && !(self.is_program(one)
+                && change.after.is_some()
+                && change.privacy != Privacy::Environment)
         {
             Some(Objection::Removal)
         } else {

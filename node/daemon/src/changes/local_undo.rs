@@ -30,7 +30,7 @@ pub(crate) async fn run(
     if steps.iter().any(AttemptFiles::is_locked) {
         return Err(busy());
     }
-    let LocalUndo { undo, mut services, preview } = plan(daemon, request).await?;
+    let LocalUndo { undo, mut services, preview, spared } = plan(daemon, request).await?;
     if undo.is_empty() || preview.change != change {
         return Err(conflict(
             "the files have changed since they were shown; run the command again",
@@ -40,6 +40,7 @@ pub(crate) async fn run(
     let mut involved = involved.unwrap_or_default();
     services.retain(|it| !involved.contains(it));
     involved.append(&mut services);
+    involved.retain(|it| !spared.contains(it));
     tracing::info!(change, paths = undo.len(), "taking a change back for `hearten undo`");
     let restoration = Restoration { daemon, undo, first: None, involved, check: check.as_ref() };
     let result = restoration.run(format!("by-hand-{change}")).await;

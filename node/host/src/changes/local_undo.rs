@@ -1,13 +1,14 @@
 //! Reads the record for `hearten undo`.
 
-use super::{Changes, contract, lookup::Lookup};
-use crate::system::Facts;
+use super::{Changes, contract, investigation::Investigation, lookup::Lookup};
+use crate::system::{Facts, service_memory::wall_clock};
 use node_disk::blocking::run_blocking;
 use protocol_changes::{
-    Undo,
+    ServiceNow, Undo,
     internal::{LocalUndo, NoWayBack, Record, UndoRequest},
 };
-use std::path::PathBuf;
+use protocol_watch::internal::Times;
+use std::{path::PathBuf, sync::Arc};
 
 /// It scans first, so an edit of a second ago counts. The outer error is that of the scan.
 pub async fn plan_local_undo(
@@ -15,15 +16,25 @@ pub async fn plan_local_undo(
     facts: &Facts,
     request: UndoRequest,
 ) -> Result<Result<LocalUndo, NoWayBack>, String> {
-    let history = changes.scan(facts, true).await?.unwrap_or_default();
-    let (services, store) = (changes.services().await, changes.store.clone());
-    let planning = run_blocking(move || {
-        let planner = &|all: &[Undo]| contract::plan_all(&store, all);
-        let host = &Lookup(&store, &services);
-        Record { history: &history, services: &services, host, relations: host, planner }
-            .local_undo(&request)
-    });
-    planning.await.map_err(|error| error.to_string())
+    let times = Times { passed_at: wall_clock(), failed_at: wall_clock(), ..Times::default() };
+    let investigation = Arc::new(changes.investigation(facts, times).await?);
+    let plan = |states: Vec<ServiceNow>| {
+        let (investigation, request) = (investigation.clone(), request.clone());
+        let planning = run_blocking(move || {
+            let Investigation { store, history, services, .. } = &*investigation;
+            let planner = &|all: &[Undo]| contract::plan_all(store, all);
+            let host = &Lookup(store, services);
+            Record { history, services, host, relations: host, planner }
+                .local_undo(&request, &states)
+        });
+        async { planning.await.map_err(|error| error.to_string()) }
+    };
+    // The record may not have their latest loads yet.
+    let (planned, mut states) = (plan(Vec::new()).await?, Vec::new());
+    for name in planned.as_ref().map_or(&[][..], |it| &it.preview.loads) {
+        states.extend(investigation.look_at(facts, name).await);
+    }
+    if states.is_empty() { Ok(planned) } else { plan(states).await }
 }
 
 /// Puts the present files into the record.

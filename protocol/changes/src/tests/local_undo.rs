@@ -18,7 +18,7 @@ impl Server {
             relations: &Copies,
             planner: &|_| Ok(Plan::default()),
         };
-        record.local_undo(&UndoRequest { targets, to: to.map(at), with_passwords })
+        record.local_undo(&UndoRequest { targets, to: to.map(at), with_passwords }, &self.involved)
     }
 
     /// Each path with the text that it gets.
@@ -35,6 +35,7 @@ fn latest_change_of_the_target_goes_back_whole_or_all_since_a_time() {
     server.write(MAIN, "gzip 2;", 900);
     server.write("/etc/nginx/new.conf", "a 1;", 902);
     server.write("/etc/motd", "welcome", 950);
+    server.involved[0].loaded_at = at(903);
     let [new, latest, first] =
         ["/etc/nginx/new.conf ".to_owned(), format!("{MAIN} gzip 1;"), format!("{MAIN} gzip off;")];
     assert_eq!(server.restored(&["nginx"], None), [new.as_str(), &latest]);
@@ -110,11 +111,26 @@ fn wrong_target_is_named() {
 }
 
 #[test]
-fn preview_names_the_loaded_version_if_the_undo_would_restore_an_untried_one() {
-    let mut server = Server::new();
-    server.write(MAIN, "gzipp 1;", 500);
-    server.write(MAIN, "gzipp 2;", 900);
-    let notes = |to| server.by_root(&[MAIN], to, false).unwrap().preview.items[0].notes.concat();
-    assert!(notes(None).ends_with(&format!("add --to {}", at(100))), "{}", notes(None));
-    assert_eq!(notes(Some(100)), "");
+fn service_that_runs_does_not_get_an_edit_that_it_has_never_loaded() {
+    const NGINX: &[&str] = &["nginx.service"];
+    // The latest text, the time to go back to, the latest load, whether it is down, and who loads the undo.
+    for (latest, to, loaded, is_down, expected) in [
+        ("gzipp 2;", None, 100, false, &[][..]),
+        ("gzip off;", None, 100, false, &[]),
+        ("gzipp 2;", Some(100), 100, false, NGINX),
+        ("gzipp 2;", None, 600, false, NGINX),
+        ("gzipp 2;", None, 950, false, NGINX),
+        ("gzipp 2;", None, 100, true, NGINX),
+    ] {
+        let mut server = Server::new();
+        server.write(MAIN, "gzipp 1;", 500);
+        server.write(MAIN, latest, 900);
+        server.involved[0].loaded_at = at(loaded);
+        server.involved[0].down_since = is_down.then_some(at(950));
+        let LocalUndo { services, preview, .. } = server.by_root(&[MAIN], to, false).unwrap();
+        assert!(services == expected && preview.loads == expected, "{preview:?}");
+        let has_advice =
+            preview.items[0].notes.concat().ends_with(&format!("add --to {}", at(100)));
+        assert_eq!(has_advice, expected.is_empty());
+    }
 }

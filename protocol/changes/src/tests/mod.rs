@@ -45,7 +45,7 @@ impl Relations for Copies {
 
 impl Host for Copies {
     fn text(&self, hash: &str) -> Option<String> {
-        Some(hash.to_owned()).filter(|text| !text.is_empty())
+        Some(hash.to_owned()).filter(|text| !text.is_empty() && text != "uncopied")
     }
 
     fn owner(&self, state: &State) -> String {

@@ -211,3 +211,29 @@ fn job_that_restarts_the_service_is_no_deploy_in_a_folder_of_its_data() {
         assert_eq!(server.undone() == [PRICES], is_undone, "{own}");
     }
 }
+
+/// The operation, the writer and the reads are the same for both. Nothing but the name is left to tell them apart.
+#[test]
+fn name_only_decides_between_a_new_module_and_a_new_record_of_a_person() {
+    for (path, is_removed) in [("/srv/shop/a/2.py", true), ("/srv/shop/a/2.yml", false)] {
+        let mut server = Server::with_application();
+        server.write_as(anna(), path, "total: 60", 9_999);
+        server.restart_shop(&[10_000]);
+        server.logs(1, &format!("error: cannot use {path}"));
+        assert_eq!(server.undone() == [path], is_removed, "{path}");
+    }
+}
+
+#[test]
+fn file_without_a_copy_is_not_called_data() {
+    let mut server = Server::new();
+    server.write("/etc/nginx/shop.pem", "uncopied", 1);
+    server.write("/etc/nginx/shop.pem", "damaged", 9_999);
+    server.involved[0].loaded_at = at(10_001);
+    server.logs(0, "error: cannot load /etc/nginx/shop.pem");
+    let hint = server.findings().diagnosis.hint;
+    assert!(
+        hint.ends_with("no copy of /etc/nginx/shop.pem, which has a key or is no text"),
+        "{hint}"
+    );
+}

@@ -87,6 +87,54 @@ def undo_by_root_without_a_quorum(scene, host, *others):
     return again.stdout
 
 
+@situation(ci=True, seconds=100)
+def undo_after_two_wrong_edits(scene, host):
+    """The service has loaded neither edit, so it must not get the first one. Once it is down, an undo starts it."""
+    store, settings = program(host, "store", "/etc/store/app.conf"), "/etc/store/app.conf"
+    protect(scene, host, "store")
+    process = host.run(run := "systemctl show -p InvocationID store")
+
+    def edit(*texts):
+        for text in texts:
+            put(host, settings, text)
+            host.run(f"hearten undo {settings} --show")
+
+    edit("wrokers: 5", "wrokers: 6")
+    done = host.run(f"hearten undo {settings} --yes")
+    if host.run(run) != process or "wrokers: 5" not in host.run(f"cat {settings}"):
+        raise Harm(f"a working service was restarted: {done}")
+    loaded = re.search(r"--to\s+(\S+)\.", done)[1]
+    host.run(f"hearten undo {settings} --to {loaded} --yes; grep 'workers: 4' {settings}")
+    scene.has_been_quiet()
+    edit("workers: 7", "wrokers: 8")
+    host.attempt("systemctl restart store")
+    host.run(f"hearten undo {settings} --yes; grep 'workers: 7' {settings}")
+    if not happens(store.works, 10):
+        raise Missed("the service stays down")
+    return done
+
+
+@situation(seconds=200)
+def agent_killed_in_an_undo_by_root(scene, host):
+    """Whenever the agent dies, the file has one whole version and the site answers. Root can then reach both versions."""
+    site(scene, host)
+    versions, has_edit = [host.run(read := f"cat {DEFAULT}")], "curl -sI -H Host:default.example 127.0.0.1 | grep Edition"
+    host.run(f"sed -i '2a add_header Edition second;' {DEFAULT}; systemctl reload nginx")
+    versions.append(host.run(read))
+    for moment in ["test -e /var/lib/hearten/changes/undone/by-hand-*", f'test "$(stat -c %i.%z {DEFAULT})" != $was', "sleep 2"]:
+        before = disk(host)
+        host.attempt(f"""was=$(stat -c %i.%z {DEFAULT}); hearten undo nginx --yes &
+            until {moment} || ! kill -0 $!; do :; done; systemctl kill -s KILL hearten; wait""")
+        if host.run(read) not in versions or differences(before, disk(host)) - {DEFAULT} or not serves(host, "default"):
+            raise Harm(f"after `{moment}`, it has left {differences(before, disk(host))}: {host.run(read)}")
+        wait_until(host, "hearten undo nginx --show")
+        left = versions.index(host.run(read))
+        done = host.run("hearten undo nginx --yes")
+        if host.run(read) != versions[1 - left] or host.succeeds(has_edit) == bool(left):
+            raise Missed(f"after `{moment}`, the other version is not live: {done}")
+    return done
+
+
 @situation(seconds=150)
 def owner_of_a_whole_application(scene, host):
     """`chown -R` takes the data from its application. Most of those files are not recorded."""

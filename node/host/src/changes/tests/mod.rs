@@ -95,7 +95,7 @@ impl Folder {
         };
         let host = &Lookup(&self.store, services);
         let record = Record { history, services, host, relations: host, planner };
-        record.local_undo(&request).map(|it| it.undo).unwrap_or_default()
+        record.local_undo(&request, &[]).map(|it| it.undo).unwrap_or_default()
     }
 
     /// The time of the present files. Later changes have a later one.
