@@ -253,7 +253,12 @@ impl Failure<'_> {
                 }
                 Some(Objection::Dependencies) => return installation_for(&one.change),
                 Some(Objection::Data) if one.change.lacks_copy(self.host) => {
-                    return WayBack::Left(path_of(one), Objection::NoCopy);
+                    let was_read =
+                        one.change.files[0].as_ref().is_some_and(|it| !it.content.is_empty());
+                    return WayBack::Left(
+                        path_of(one),
+                        if was_read { Objection::NoCopy } else { Objection::NotRecorded },
+                    );
                 }
                 Some(Objection::Data) if self.history.lacks_fanotify => {
                     return WayBack::Left(path_of(one), Objection::UnknownWriter);

@@ -236,4 +236,9 @@ fn file_without_a_copy_is_not_called_data() {
         hint.ends_with("no copy of /etc/nginx/shop.pem, which has a key or is no text"),
         "{hint}"
     );
+    server.history.forget(&Subject::File("/etc/nginx/shop.pem".to_owned()));
+    server.write("/etc/nginx/shop.pem", "", 1);
+    server.put("/etc/nginx/shop.pem", None, "", 9_999);
+    let hint = server.findings().diagnosis.hint;
+    assert!(hint.ends_with("keeps no versions of /etc/nginx/shop.pem"), "{hint}");
 }
