@@ -9,6 +9,9 @@ use std::{fmt, time::Duration};
 /// An error so soon after a start is a failure of that start.
 const START_FAILS_WITHIN: Duration = Duration::from_secs(5);
 
+/// A person needs longer to end a server with a signal.
+const EXITS_AT_ONCE_WITHIN: Duration = Duration::from_secs(1);
+
 /// A job that fails each time would otherwise run forever.
 const SECOND_ERROR_WITHIN: Duration = Duration::from_secs(86_400);
 
@@ -82,6 +85,12 @@ impl Phase {
 impl End {
     pub fn is_intended(self) -> bool {
         self.was_requested == Some(true) || self.exit == Exit::Clean
+    }
+
+    /// Whether it has ended without an error right after its start, although no one has asked for that.
+    fn is_sudden_exit(self) -> bool {
+        (self.was_requested, self.exit) == (Some(false), Exit::Clean)
+            && (Duration::from_nanos(1)..EXITS_AT_ONCE_WITHIN).contains(&self.ran_for)
     }
 
     /// Whether it has surely failed without anyone's wish. One run of a check is then enough.
@@ -199,6 +208,14 @@ impl ServiceFacts {
             }
             Purpose::NoRestart if !matches!(end.exit, Exit::Clean | Exit::TimedOut) => {
                 ServiceState::NoRestart
+            }
+            // Some servers exit with 0 if they reject an option.
+            Purpose::Permanent
+                if end.is_sudden_exit()
+                    && history.expected.should_run
+                    && history.was_stopped != Some(true) =>
+            {
+                ServiceState::CannotStart
             }
             _ if end.is_intended() || history.was_stopped == Some(true) => ServiceState::Stopped,
             _ if let Exit::WithDependency { is_back } = end.exit => match is_back {

@@ -65,6 +65,22 @@ fn only_an_end_that_no_one_has_asked_for_is_a_crash() {
 }
 
 #[test]
+fn server_that_exits_with_zero_at_once_cannot_start() {
+    let sudden = End { exit: Exit::Clean, ran_for: s(1) / 5, ..CRASH };
+    for (end, should_run, state) in [
+        (sudden, true, CannotStart),
+        // A container for migrations has the ports of its application.
+        (sudden, false, Stopped),
+        (End { was_requested: Some(true), ..sudden }, true, Stopped),
+        (End { ran_for: s(2), ..sudden }, true, Stopped),
+    ] {
+        let mut history = seen();
+        history.expected.should_run = should_run;
+        assert_eq!(daemon(Phase::Ended(end)).state(&history, s(0)), state, "{end:?}");
+    }
+}
+
+#[test]
 fn jobs_and_retired_services_have_not_crashed() {
     let crashed = || daemon(Phase::Ended(CRASH));
     for (facts, state) in [
