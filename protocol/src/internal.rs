@@ -145,6 +145,7 @@ pub use crate::agent::risks::{
 };
 pub use crate::agent::service_steps::internal::{is_free_to_act, may_heal, warn_of_crashes};
 pub use crate::agent::standing_approvals::{approvals_in_place_of_a_person, repair_claim};
+pub use crate::explain::account::{account, is_step_for_another_fault, plain_line, watched_by};
 pub use crate::service::expectations::ContainerOrigin;
 pub use crate::service::history::forget_restarts_of_boot;
 pub use crate::service::ports::KnownPorts;

@@ -72,10 +72,12 @@ pub(super) fn incident(IncidentView { row, evidence, timeline, .. }: &IncidentVi
 }
 
 pub(super) fn explanation(
-    ExplanationView { id, state, cause, sentences, .. }: &ExplanationView,
+    ExplanationView { id, state, cause, sentences, account, .. }: &ExplanationView,
 ) -> String {
     let width = format::terminal_width();
-    let lines: String = sentences.iter().map(|one| sentence(one.at, &one.text, width)).collect();
+    let told = if account.is_empty() { sentences } else { account };
+    let lines = told.iter().map(|one| sentence(one.at, &age::with_local_times(&one.text), width));
+    let lines: String = lines.collect();
     let cause = cause.as_ref().map(|cause| super::changes::cause(*id, cause)).unwrap_or_default();
     format!("{id} is {state}\n\n{cause}{lines}")
 }

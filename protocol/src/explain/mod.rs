@@ -5,6 +5,7 @@
 //! short-lived to be logged. So this module evaluates the rules again, with the same functions that
 //! the leader uses.
 
+pub(crate) mod account;
 pub mod cause;
 pub mod dry_run;
 #[doc(hidden)]
@@ -213,15 +214,23 @@ pub fn narrative(
         }
     }
     narrative.extend(overtaken(ledger, incident));
-    let now = match waiting(ledger, incident, leader, at) {
-        Some(Waiting { text, until: Some(until), .. }) if until > at => {
+    narrative.extend(present(ledger, incident, leader, at).map(|text| Sentence { at: None, text }));
+    narrative
+}
+
+/// Why nothing happens now. `None` if the incident is over.
+fn present(
+    ledger: &Ledger,
+    incident: &Incident,
+    leader: Option<PeerId>,
+    at: Timestamp,
+) -> Option<String> {
+    Some(match waiting(ledger, incident, leader, at)? {
+        Waiting { text, until: Some(until), .. } if until > at => {
             format!("now: {text} ({} left)", format_span(whole_seconds(until.since(at))))
         }
-        Some(waiting) => format!("now: {}", waiting.text),
-        None => return narrative,
-    };
-    narrative.push(Sentence { at: None, text: now });
-    narrative
+        waiting => format!("now: {}", waiting.text),
+    })
 }
 
 #[deprecated = "use `narrative`"]

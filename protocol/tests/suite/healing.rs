@@ -297,3 +297,23 @@ fn stopped_database_gets_the_question_unless_its_client_can_start_it() {
         assert_only_question(driver, step);
     }
 }
+
+#[test]
+fn account_of_a_repair_names_the_service_and_only_the_steps_that_have_run() {
+    let mut driver = mesh("", [Effect::Fails, Effect::Heals]);
+    fail(&mut driver, 2);
+    driver.pass(90_000);
+    let incident = driver.ledger.open_incidents().next().expect("it asks").clone();
+    let told =
+        protocol::internal::account(driver.host(1).agent.context(), &incident, incident.opened_at);
+    let told = Vec::from_iter(told.into_iter().map(|it| it.text));
+    let beginnings = [
+        "the check of app.service fails on web-2",
+        "step \"heal\" failed on web-2",
+        "asked whether to run \"anyway\"",
+        "notifier \"ops\" delivered",
+        "now: ",
+    ];
+    let fits = told.iter().zip(beginnings).all(|(text, beginning)| text.starts_with(beginning));
+    assert!(fits && told.len() == beginnings.len(), "{told:#?}");
+}

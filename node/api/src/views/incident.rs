@@ -107,6 +107,10 @@ pub struct ExplanationView {
     pub cause: Option<super::cause::CauseView>,
     #[serde(rename = "story")]
     pub sentences: Vec<Sentence>,
+    /// The shorter story that people get for the incident of a recipe.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub account: Vec<Sentence>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -200,10 +204,13 @@ pub(crate) fn explain(agent: &Agent, now: Now, incident: &Incident) -> Value {
         (agent.ledger(), agent.context().acting_leader(), agent.log_now(now));
     let waiting = explain::waiting(ledger, incident, leader, at);
     let failed = failed_notification(agent, incident);
-    let narrative = explain::narrative(ledger, incident, leader, at).into_iter();
-    let past = narrative.map(|reported| Sentence { at: reported.at, text: reported.text });
-    let now = failed.iter().map(|why| Sentence { at: None, text: format!("now: {why}") });
-    let sentences = past.chain(now).collect();
+    let shown = |all: Vec<explain::Sentence>| {
+        let now = failed.iter().filter(|_| !all.is_empty());
+        let now = Vec::from_iter(now.map(|why| Sentence { at: None, text: format!("now: {why}") }));
+        Vec::from_iter(all.into_iter().map(|it| Sentence { at: it.at, text: it.text }).chain(now))
+    };
+    let sentences = shown(explain::narrative(ledger, incident, leader, at));
+    let account = shown(protocol::internal::account(agent.context(), incident, at));
     json!(ExplanationView {
         schema: SCHEMA,
         id: incident.id,
@@ -212,7 +219,8 @@ pub(crate) fn explain(agent: &Agent, now: Now, incident: &Incident) -> Value {
         waiting_for: waiting.map(|waiting| waiting.text),
         failed_notification: failed,
         cause: None,
-        sentences
+        sentences,
+        account
     })
 }
 

@@ -18,6 +18,7 @@ use node_api::{
 use protocol::{
     document::Step,
     explain,
+    internal::{is_step_for_another_fault, plain_line},
     ledger::incident::{ApprovalRequest, Attempt, Fact, Incident, TimelineEntry},
     types::{
         id::IncidentId,
@@ -253,24 +254,14 @@ fn shared_approval(view: &View<'_>, incident: &Incident) -> Option<Markup> {
 }
 
 fn entry(view: &View<'_>, incident: &Incident, line: &TimelineEntry) -> Markup {
-    let text = || {
-        let mut text = explain::line(view.ledger, incident, line);
-        if let Some(check) = incident.trigger.check().filter(|check| check.item().is_some()) {
-            let named = format!("the check of {}", view.subject(incident.peer, check));
-            text = text.replace(&format!("check \"{check}\""), &named);
-        }
-        html! { p { (sentence(&text)) } }
-    };
+    let text = || html! { p { (sentence(&plain_line(view.agent.context(), incident, line))) } };
     let (mark, content) = if let Fact::Assigned(number) | Fact::StartedLocally(number) = line.fact {
         let found = incident.attempts.iter().find(|attempt| attempt.number == number);
         found.map_or_else(|| (Mark::Off, text()), |one| attempt(view, incident, one))
     } else if let Fact::Reported(_) | Fact::Called(_) = line.fact {
         // The attempt and the result of the notification say the same.
         return html! {};
-    } else if let Fact::Skipped(place, Refusal::LocalPolicy { .. }) = line.fact
-        && incident.step(place).is_some_and(Step::is_built_in_repair)
-    {
-        // A recipe has steps for many faults, and this one was for another.
+    } else if is_step_for_another_fault(incident, line) {
         return html! {};
     } else if let Fact::Held(Refusal::AwaitingApproval { step, .. }) = line.fact
         && let Some(step) = incident.step(step)

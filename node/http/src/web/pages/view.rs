@@ -10,8 +10,8 @@ use maud::{Markup, html};
 use node_api::views::StatusView;
 use protocol::{
     agent::Agent,
-    explain::subject_of,
     history::{Excerpt, Period},
+    internal::watched_by,
     ledger::Ledger,
     types::{
         id::{Name, PeerId},
@@ -93,14 +93,7 @@ impl<'a> View<'a> {
 
     /// The user's name for the thing that a check watches.
     pub(super) fn subject(&self, peer: PeerId, check: &Name) -> String {
-        let details = self.agent.view().details(peer, check);
-        match check.item() {
-            Some(item) if item.contains("://") => subject_of(check).to_owned(),
-            _ if details.status.is_some() && !details.service.is_empty() => details.service,
-            // An item such as `/var` says too little alone.
-            Some(item) if !item.ends_with(".service") => format!("{} {item}", check.base()),
-            Some(_) | None => subject_of(check).to_owned(),
-        }
+        watched_by(self.agent.context(), peer, check)
     }
 
     /// Marks an element that the browser replaces when it changes. It must have an `id`.
