@@ -376,14 +376,12 @@ fn finds(driver: &mut Driver, check: &str, status: ServiceStatus) {
 }
 
 /// The site waits for the shop, whose check has just found this status.
-fn deployed(status: ServiceStatus, is_paused: bool) -> Driver {
+fn deployed(status: ServiceStatus) -> Driver {
     let mut driver = mesh(SHOP);
-    if is_paused {
-        let (now, lasts) = (driver.clock(2), Duration::from_secs(900));
-        let pause =
-            Pause { source: PauseSource::Manual, lasts, reason: "deploy".to_owned(), except: None };
-        driver.host(2).agent.pause(now, pause, lasts).expect("it is valid");
-    }
+    let (now, lasts) = (driver.clock(2), Duration::from_secs(900));
+    let pause =
+        Pause { source: PauseSource::Manual, lasts, reason: "deploy".to_owned(), except: None };
+    driver.host(2).agent.pause(now, pause, lasts).expect("it is valid");
     finds(&mut driver, "site", ServiceStatus::Starting);
     finds(&mut driver, "shop", status);
     let is_found = (0..200).any(|_| {
@@ -412,16 +410,34 @@ fn answer_within(driver: &mut Driver, seconds: u64) -> Option<Settled> {
 fn deploy_fails_soon_only_if_nothing_will_start_the_service() {
     use ServiceStatus::{CannotStart, Crashed, Looping, Starting};
     for status in [CannotStart, Crashed] {
-        assert_eq!(answer_within(&mut deployed(status, true), 15), Some(Settled::No(name("shop"))));
+        assert_eq!(answer_within(&mut deployed(status), 15), Some(Settled::No(name("shop"))));
     }
-    for (status, is_paused) in [(Starting, true), (Looping, true), (Crashed, false)] {
-        assert_eq!(answer_within(&mut deployed(status, is_paused), 60), None, "{status:?}");
+    for status in [Starting, Looping] {
+        assert_eq!(answer_within(&mut deployed(status), 60), None, "{status:?}");
+    }
+}
+
+#[test]
+fn deploy_without_a_pause_fails_once_only_a_person_can_start_the_service() {
+    let runbook = |step: &str| {
+        format!(
+            "{SHOP}[[runbook]]\nname = 'shop'\non = {{ check = 'shop' }}\nstep = [{{ name = 'start', run = 'true', {step} }}]\n"
+        )
+    };
+    for (step, expected) in
+        [("approve = true", Some(Settled::No(name("shop")))), ("timeout = '5m'", None)]
+    {
+        let mut driver = mesh(&runbook(step));
+        driver.effects.insert("start".to_owned(), Effect::Hangs);
+        finds(&mut driver, "site", ServiceStatus::Starting);
+        finds(&mut driver, "shop", ServiceStatus::CannotStart);
+        assert_eq!(answer_within(&mut driver, 90), expected, "{step}");
     }
 }
 
 #[test]
 fn deploy_does_not_wait_for_the_interval_of_a_check() {
-    let mut driver = deployed(ServiceStatus::Starting, true);
+    let mut driver = deployed(ServiceStatus::Starting);
     finds(&mut driver, "site", ServiceStatus::Serving);
     finds(&mut driver, "shop", ServiceStatus::Serving);
     assert_eq!(answer_within(&mut driver, 25), Some(Settled::Yes(2)));
@@ -429,7 +445,7 @@ fn deploy_does_not_wait_for_the_interval_of_a_check() {
 
 #[test]
 fn short_good_release_is_seen_during_a_pause() {
-    let mut driver = deployed(ServiceStatus::CannotStart, true);
+    let mut driver = deployed(ServiceStatus::CannotStart);
     finds(&mut driver, "shop", ServiceStatus::Serving);
     driver.pass(12_000);
     assert_eq!(verdict_of_shop(&mut driver), Some(Verdict::Pass));

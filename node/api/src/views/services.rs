@@ -129,7 +129,17 @@ pub(super) fn on_host(agent: &Agent, peer: PeerId) -> BTreeMap<(bool, String), S
             Entry::Occupied(mut place) => place.get_mut().merge(seen),
         }
     }
+    doubt_starts(&mut all);
     all
+}
+
+/// A site gets time for its errors, as if its application started. That is no start if a service has died.
+fn doubt_starts(all: &mut BTreeMap<(bool, String), Seen<'_>>) {
+    use ServiceStatus::{CannotStart, Crashed, Looping, Starting};
+    if all.values().any(|it| matches!(it.status, Some(Crashed | CannotStart | Looping))) {
+        let sites = all.iter_mut().filter(|((is_site, _), _)| *is_site);
+        sites.for_each(|(_, it)| it.status = it.status.filter(|it| *it != Starting));
+    }
 }
 
 /// The state of each service of a host.
@@ -209,5 +219,36 @@ impl ServiceRow {
     /// Whether it is down on a host that is up.
     pub fn is_down(&self) -> bool {
         matches!(self.verdict(), Some(Verdict::Warn | Verdict::Fail))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{super::test_fixtures::Sample, *};
+
+    #[test]
+    fn site_is_not_called_starting_beside_a_service_that_has_died() {
+        use ServiceStatus::{CannotStart, Starting};
+        let sample = Sample::with_failing_check();
+        let (peer, _) = sample.agent.ledger().roster().by_name("web-1").unwrap();
+        let (check, state) =
+            sample.agent.view().report(peer).unwrap().checks.iter().next().unwrap();
+        let seen = |status| Seen {
+            peer,
+            check,
+            state,
+            status: Some(status),
+            asks_server: false,
+            project: String::new(),
+            is_system: false,
+        };
+        for (application, expected) in [(Starting, "starting"), (CannotStart, UNKNOWN)] {
+            let site = (true, "shop.example".to_owned());
+            let mut all =
+                [((false, "shop".to_owned()), seen(application)), (site.clone(), seen(Starting))]
+                    .into();
+            doubt_starts(&mut all);
+            assert_eq!(all[&site].word(), expected);
+        }
     }
 }

@@ -5,9 +5,11 @@ use crate::{
     agent::Agent,
     document::spec::ProbeSpec,
     internal::ServiceStatus,
+    ledger::incident::Incident,
     types::{
         id::Name,
         incident_state::IncidentState,
+        refusal::Refusal,
         time::{Now, Timestamp},
         verdict::Verdict,
     },
@@ -125,10 +127,21 @@ impl Agent {
             })
     }
 
+    /// The checks of this host whose repair needs a person.
+    fn checks_left_to_a_person(&self) -> BTreeSet<Name> {
+        let waits = |it: &&Incident| {
+            it.peer == self.context.info.id
+                && (it.state == IncidentState::HandedOver
+                    || matches!(it.held, Some(Refusal::AwaitingApproval { .. })))
+        };
+        let all = self.context.ledger.open_incidents().filter(waits);
+        all.filter_map(|it| it.trigger.check().cloned()).collect()
+    }
+
     /// Call it every second. At the end, each check runs once more, because its result may be older than the change.
     pub fn settle(&mut self, now: Now, settling: &mut Settling) -> Settled {
         settling.began_at.get_or_insert(self.log_now(now));
-        let holds_repairs = self.holds_repairs(now);
+        let (holds_repairs, left) = (self.holds_repairs(now), self.checks_left_to_a_person());
         let counted =
             self.checks.tracked.values_mut().filter_map(|it| Some((settling.health_of(it)?, it)));
         let mut counted = Vec::from_iter(counted);
@@ -138,7 +151,8 @@ impl Agent {
             tracked.repeat_after(RECHECK_EVERY, now.mono);
         }
         for (_, tracked) in counted.iter().filter(|(health, _)| *health == Health::Bad) {
-            let stays_down = holds_repairs && tracked.has_dead_service();
+            let stays_down =
+                (holds_repairs || left.contains(&tracked.check.name)) && tracked.has_dead_service();
             let patience = if stays_down { DOWN_FOR } else { FAILS_FOR };
             // A site fails while its application starts.
             let since = earlier
