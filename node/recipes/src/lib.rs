@@ -42,4 +42,5 @@ pub use recipe::{FOLDER, Recipe, RecipeError, load};
 #[doc(hidden)]
 pub mod internal {
     pub use crate::older_formats::{fit_format, has_healing, text_for_format};
+    pub use crate::version_marks::is_of_recipe;
 }

@@ -6,6 +6,7 @@ use super::{
     session::Session,
 };
 use node_api::{Exit, Failure, Query, internal::is_name_of, views::full_status::FullStatus};
+use node_recipes::internal::is_of_recipe;
 use node_recipes::{internal::text_for_format, watch};
 use protocol::document::{
     Document,
@@ -121,9 +122,4 @@ pub(super) fn end(
 
 fn is_watched(document: &Written) -> bool {
     document.file.starts_with("watched/")
-}
-
-/// After an export, only its version mark or its label shows where a document came from.
-pub(super) fn is_of_recipe(Written { file, text, .. }: &Written) -> bool {
-    file.starts_with("discovered/") || text.contains("# recipe ") || text.contains("{ runs_")
 }

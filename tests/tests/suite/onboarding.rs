@@ -279,13 +279,16 @@ fn plain_pause_says_that_it_ends_a_quiet_one() -> Result<()> {
 fn unwatch_removes_an_own_check_with_its_runbook_but_no_recipe() -> Result<()> {
     let mesh = Mesh::of(&[""])?;
     mesh.apply(
-        "[[check]]\nname = 'shop'\ncommand = 'true'\n\
+        "[[check]]\nname = 'shop'\ncommand = 'true'    # recipe for trouble\nwhere = { runs_nginx = 'yes' }\n\
+         [[check]]\nname = 'redis-answers'\ncommand = 'true'\nwhere={runs_redis='yes'}\n\
          [[runbook]]\nname = 'fix-shop'\non = { check = 'shop' }\nstep = [{ name = 'fix', run = 'true' }]\n\
          [[check]]\nname = 'nginx'    # recipe nginx, version 1\ncommand = 'true'\n",
     )?;
     let said = String::from_utf8(mesh[0].hearten(&["unwatch", "shop"])?.stderr)?;
     ensure!(said.contains("delete runbook/fix-shop from"), "{said}");
-    ensure!(mesh[0].fails(&["unwatch", "nginx"])?.1.contains("hearten ignore"));
+    for recipe in ["nginx", "redis-answers"] {
+        ensure!(mesh[0].fails(&["unwatch", recipe])?.1.contains("hearten ignore"));
+    }
     let left = mesh[0].ok(&["document", "list"])?;
     ensure!(left.contains("nginx") && !left.contains("shop"), "{left}");
     Ok(())
