@@ -265,7 +265,7 @@ fn leftover_check_only_reports_a_crash_that_the_other_runbook_does_not_repair() 
         driver.pass(60_000);
         let all = messages(&driver);
         assert_eq!(
-            all.iter().filter(|it| it.text.contains("No runbook")).count(),
+            all.iter().filter(|it| it.text.contains("no repair for this")).count(),
             count,
             "{all:?}"
         );

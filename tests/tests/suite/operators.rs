@@ -135,7 +135,7 @@ fn mistakes_in_documents_and_uncovered_failures_are_reported() -> Result<()> {
     }
     contains(&host.ok(&["document", "history"])?, &["first check"]);
     let message = |n: usize| until("a message arrives", || Some(hook.taken().get(n)?.to_string()));
-    contains(&message(0)?, &["h1: check", "No runbook covers this problem"]);
+    contains(&message(0)?, &["h1: check", "Hearten has no repair for this"]);
     let incident = mesh.incidents(0)?.remove(0);
     host.ok(&[
         "incident",

@@ -22,6 +22,7 @@ use crate::{
         id::Labels,
         internal::since,
         time::{Now, Timestamp},
+        verdict::Verdict,
     },
 };
 use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
@@ -187,8 +188,9 @@ fn name_of(context: &AgentContext, incident: &Incident) -> Option<String> {
     })
 }
 
-/// `None` unless a person has approved a restart, and that has helped.
+/// `None` unless a person has approved a restart, and that has helped. No standing approval covers a job or a stop.
 fn sparing_command(context: &AgentContext, incident: &Incident) -> Option<String> {
+    let Trigger::Check { verdict: Verdict::Fail, .. } = incident.trigger else { return None };
     let attempt = incident.repaired_by().filter(|it| incident.approved.contains_key(&it.step))?;
     let step = incident.step(attempt.step).filter(|_| incident.was_repaired())?;
     repair_kind(step).filter(|kind| *kind == RepairKind::Restart)?;

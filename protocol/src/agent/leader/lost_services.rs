@@ -23,7 +23,7 @@ impl AgentContext {
             || summaries::is_deaf_or_closed(incident);
         // A firewall that lets old connections through may also have left other ports open.
         let lost =
-            if summaries::closed_address(incident).is_some() { "Probably lost" } else { "Lost" };
+            if summaries::closed_address(incident).is_some() { "Probably down" } else { "Down" };
         let services = is_lost.then(|| self.services_with_clients(incident.peer))?;
         let mut by_hosts: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for (service, checks) in services {
@@ -39,7 +39,7 @@ impl AgentContext {
         let sentences = by_hosts.into_iter().take(SENTENCES_MAX).map(|(hosts, services)| {
             let services = shortened(services.into_iter());
             if hosts.is_empty() {
-                format!(" {lost}, and on no other host: {services}.")
+                format!(" {lost} with it: {services}.")
             } else {
                 format!(" {lost} there, but still on {hosts}: {services}.")
             }

@@ -121,7 +121,7 @@ impl AgentContext {
         } else if incident.trigger.is_shutdown() {
             " Hearten does not start a host that was shut down.".to_owned()
         } else {
-            " No runbook covers this problem.".to_owned()
+            " Hearten has no repair for this.".to_owned()
         }
     }
 

@@ -9,7 +9,7 @@ from .layouts import LAYOUTS, Layout, public, shell, two_cables
 from .mesh import expect, until
 
 DEAF = "three: nothing reaches the host"
-LOST = "lost there, but still on one, two: shop."
+LOST = "down there, but still on one, two: shop."
 # The hook, its rules, and the beginning of the right message.
 FIREWALLS = {
     "drops-input": ("input", "iifname != lo drop", DEAF),
