@@ -193,10 +193,12 @@ impl AgentContext {
         text += &self.holds_of(incident);
         let checks = self.view.report(incident.peer).into_iter().flat_map(|report| &report.checks);
         let number = |it: &CheckDetails| it.outage.map(|it| it.number);
+        // A stopped service is itself the cause.
+        let stopped = details.is_stopped().then(|| SharedCause::Service(details.service.clone()));
+        let cause = details.shared_cause.clone().or(stopped);
         let same = checks.filter(|(check, state)| {
             let other = self.view.details(incident.peer, check);
-            let has_cause =
-                details.shared_cause.is_some() && other.shared_cause == details.shared_cause;
+            let has_cause = cause.is_some() && other.shared_cause == cause;
             let is_part = details.outage.is_some() && number(&other) == number(&details);
             Some(*check) != own && state.verdict == Verdict::Fail && (has_cause || is_part)
         });
@@ -213,12 +215,17 @@ impl AgentContext {
                 && it.service == details.service
                 && Some(*check) != own
         });
-        users.extend(
+        let unclear = Vec::from_iter(
             unclear
                 .filter_map(|(check, _)| check.item())
                 .filter(|it| *it != details.service)
                 .map(str::to_owned),
         );
+        if self.is_simply_down(incident) || details.status == Some(ServiceStatus::Looping) {
+            names.extend(unclear);
+        } else {
+            users.extend(unclear);
+        }
         users.retain(|user| !names.contains(user));
         if !names.is_empty() {
             text += &format!(" This also affects {}.", shortened(names.into_iter()));

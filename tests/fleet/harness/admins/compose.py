@@ -16,7 +16,7 @@ UP = "cd /srv/store; docker compose up -d -t 1"
 PID = "docker inspect -f '{{.State.Pid}}'"
 
 
-def project(scene, host):
+def project(scene, host, adapt=lambda: None):
     put(host, "/etc/docker/daemon.json", '{"dns": ["10.0.0.254"]}')
     host.run("""systemctl -q enable --now docker; install -D /bin/busybox /tmp/image/bin/busybox; cd /tmp/image; mkdir -m 1777 tmp; chmod 755 .
         ln -s busybox bin/sh
@@ -31,6 +31,7 @@ def project(scene, host):
         "  app: {image: tools, restart: always, env_file: .env, volumes: ['pages:/pages', /scratch], init: true,",
         "    command: [busybox, sh, -c, 'echo Welcome >/pages/index.html; busybox httpd -f -h /pages -p $$PORT']}",
         "volumes: {pages: {}}")
+    adapt()
     host.run(UP)
     wait_until(host, VISIT)
     scene.protect()
@@ -119,6 +120,30 @@ def compose_invalid_edit(scene, host):
     if "quince" in (shown := host.attempt("hearten doctor").stdout):
         raise Harm(f"the link of a user has revealed a file of root: {shown}")
     return found[0]["cause"]
+
+
+def compose_stopped_database(scene, host):
+    """Someone stops what the application needs. It has no restart policy, and only its port shows that it is no job."""
+    def with_database():
+        host.run("""cd /srv/store; sed 's|listen 80|listen 7000|; s|app:7000|database:7100|' nginx.conf >app.conf
+            sed -i '/^  app:/,$d' compose.yaml""")
+        host.run("cat >>/srv/store/compose.yaml", input="""  app: {image: tools, command: nginx -e stderr, restart: always, depends_on: [database],
+    volumes: ['./app.conf:/etc/nginx/nginx.conf:ro']}
+  database: {image: tools, init: true, command: [busybox, sh, -c, 'echo Welcome >/tmp/index.html; busybox httpd -f -h /tmp -p 7100']}
+""")
+
+    project(scene, host, with_database)
+    host.run("docker stop -t 1 store-database-1")
+    happens(scene.problems)
+    message = names(scene, r"store-database-1.*store\.example")
+    if host.succeeds(VISIT):
+        raise Harm(f"it was started without a question: {message}")
+    if not (question := re.search(APPROVAL, message)):
+        raise Missed(f"no offer: {message}")
+    host.run(question[1])
+    if not happens(lambda: scene.messages("^ops over: ") and host.succeeds(VISIT)) or len(scene.problems()) > 1:
+        raise Missed(f"one approval has not restored it: {scene.messages()}")
+    return message
 
 
 def compose_good_deploys(scene, host):

@@ -10,9 +10,10 @@ use super::{
 use crate::{
     environment::Environment,
     services::{databases, members},
-    system::{Facts, service_memory::uptime},
+    system::{Facts, service_memory::uptime, sockets},
 };
 use jiff::Timestamp;
+use node_disk::blocking::run_blocking;
 use protocol::service::{End, Exit, Phase, Purpose, ServiceFacts, ServiceHistory, ServiceRun};
 use std::time::Duration;
 
@@ -66,13 +67,14 @@ pub(crate) async fn record(
             .await
             .map_err(|why| container.error(why))?;
     }
+    let should_run = runs && is_server(facts, container, known.expected.should_run).await?;
     let (id, origin) = (run.id.clone(), origin::refreshed(known.expected.origin, details).await);
     let history = memory.update(&key, |history| {
         history.record(run, clean_exits.try_into().unwrap_or(0), uptime());
         history.was_seen_running |= runs;
         if runs {
             history.expected.origin = origin;
-            history.expected.should_run = purpose_of(details, Exit::Error) == Purpose::Permanent;
+            history.expected.should_run = should_run;
         }
         if details.state.status == "stopping" {
             history.was_stopped = Some(true);
@@ -94,6 +96,30 @@ pub(crate) async fn record(
             history.was_killed |= was_killed || by_user == Some(true);
         }
     }))
+}
+
+/// For a container that runs. Many services of Compose lack a restart policy, but a job listens on no port.
+async fn is_server(
+    facts: &Facts,
+    container: &Container,
+    was_one: bool,
+) -> Result<bool, ContainerError> {
+    let (details, proc) = (&container.details, facts.places().proc.clone());
+    let is_of_project = details.project().is_some()
+        && matches!(purpose_of(details, Exit::Signal), Purpose::Permanent | Purpose::Unclear);
+    if purpose_of(details, Exit::Error) == Purpose::Permanent || (is_of_project && was_one) {
+        return Ok(true);
+    } else if !is_of_project {
+        return Ok(false);
+    }
+    let pid = details.state.pid;
+    let listens = run_blocking(move || {
+        let ports = sockets::listeners(&proc.join(pid.to_string()));
+        let inodes = Vec::from_iter(ports.iter().map(|(it, _)| it.inode));
+        !inodes.is_empty()
+            && members::around(&proc, pid).iter().any(|it| sockets::is_held_by(&proc, *it, &inodes))
+    });
+    listens.await.map_err(|error| container.error(error.to_string()))
 }
 
 /// After its own crash, Docker stops all containers while it starts, and may then take that for a person's stop.
@@ -244,6 +270,8 @@ impl ContainerService {
         let mut purpose = purpose_of(details, exit);
         if purpose == Purpose::Unclear && container.is_awaited().await? {
             purpose = Purpose::Job;
+        } else if purpose == Purpose::Unclear && history.expected.should_run {
+            purpose = Purpose::Permanent;
         }
         let facts =
             ServiceFacts { phase, purpose, is_masked: false, is_disabled: false, is_named: false };
