@@ -66,7 +66,7 @@ def before_reboot(scene, host):
 
 @situation(seconds=110)
 def set_up_by_hand(scene, host):
-    """A mount and a folder in /run exist only until the next boot. Their twins are in fstab and in the unit."""
+    """A mount and a folder in /run exist only until the next boot. Their twins are in fstab and in the unit. A job needs no boot."""
     server = "exec python3 -c 'import socket, time; s = socket.socket(socket.AF_UNIX); s.bind(\"/run/{}/s\"); s.listen(); time.sleep(9999)'"
     host.run("""mkdir -p /srv/a /srv/b; mount -t tmpfs none /srv/a; echo none /srv/b tmpfs defaults >>/etc/fstab; mount /srv/b
         install -d -o www-data /run/queue""")
@@ -75,6 +75,8 @@ def set_up_by_hand(scene, host):
     application(host, "queue", server.format("queue"), "User=www-data", "Restart=always")
     application(host, "cache", server.format("cache"), "User=www-data", "Restart=always", "RuntimeDirectory=cache")
     application(host, "passing", "exec sleep infinity", "DynamicUser=yes", "Restart=always")
+    put(host, "/etc/systemd/system/export.service", "[Service]", "ExecStart=/bin/sleep 9999")
+    host.run("systemctl start export")
     scene.protect()
     wait_for_record(host)
     expect(found := risks(host), "on-a.*/srv/a.*fstab", "queue.*RuntimeDirectory=queue")

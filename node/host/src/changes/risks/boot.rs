@@ -165,7 +165,7 @@ impl Look<'_> {
             // A job that someone has started is not meant to come back.
             Some(unit)
                 if unit.unit_file_state != "disabled"
-                    && !unit.is_lasting()
+                    && (!unit.is_lasting() || unit.is_only_run_by_hand())
                     && service.ports.is_empty()
                     && service.sockets.is_empty() =>
             {

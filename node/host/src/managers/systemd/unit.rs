@@ -175,6 +175,11 @@ impl UnitState {
             && (self.starts_at_boot() || self.is_custom())
     }
 
+    /// Whether it has neither a section `[Install]` nor a restart policy.
+    pub(crate) fn is_only_run_by_hand(&self) -> bool {
+        self.unit_file_state == "static" && self.restart == "no"
+    }
+
     /// Whether an admin has written it, and not a package.
     pub(crate) fn is_custom(&self) -> bool {
         self.fragment_path.starts_with("/etc/")
