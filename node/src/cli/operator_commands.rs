@@ -201,7 +201,7 @@ fn naming_change(
         |why: String| Err(Failure::new(Exit::Conflict, format!("nothing was approved: {why}")));
     if !asked.is_some_and(|next| next.undoes) {
         let other = format!(
-            "{id} does not ask for an undo; see `hearten incident explain {id}`, or `hearten incident list` for other hosts"
+            "{id} does not ask for an undo, or has its answer already; see `hearten incident explain {id}`, or `hearten incident list` for other hosts"
         );
         return if given.is_some() { refused(other) } else { Ok((reason, Vec::new())) };
     }

@@ -15,12 +15,12 @@ use crate::{
     types::{text::printable, time::Timestamp},
 };
 
-const FAILS_VISITORS: &str = "nothing points to its processes";
+const FAILS_VISITORS: &str = "its processes don't look stuck";
 const LOOPS: &str = "it has failed after each restart, so another one can't help";
 const BROKEN_BY_CHANGE: &str = "its start has failed with a change that is still there";
 const BLOCKED: &str = "a restart can't help, because connections don't reach the service";
 const OTHER_CAUSE: &str = "that would not remove the cause";
-const NO_BACKEND: &str = "nothing points to the processes of a service on this host";
+const NO_BACKEND: &str = "no service on this host looks stuck";
 const NO_CONTAINER: &str = "it has no container that could be started";
 const RESTARTED: &str = "one has just been tried";
 const ASKS_FIRST: &str = "the mesh has ask_before_healing";

@@ -85,7 +85,7 @@ fn message_offers_a_restart_or_says_why_not() {
     for (heal, has_backend, expected) in [
         (Effect::Fails, true, "The step is for app.service. Step \"anyway\" waits for approval"),
         (Effect::InVain, true, "No restart is offered, because one has just been tried"),
-        (Effect::Heals, false, "No restart is offered, because nothing points to"),
+        (Effect::Heals, false, "No restart is offered, because no service"),
     ] {
         let mut driver = mesh("", [heal, Effect::Heals]);
         let details = fail(&mut driver, 2);

@@ -43,7 +43,7 @@ pub(super) async fn target(
     } else {
         diagnoses::find_restart(daemon, &check.name).await?.map(|it| (it.kind, it.suspect.key))
     };
-    found.ok_or(StepError::declined("nothing points to the processes of a service on this host"))
+    found.ok_or(StepError::declined("no service on this host looks stuck"))
 }
 
 /// Refuses the restart of a service that may serve someone, or may be at work.
