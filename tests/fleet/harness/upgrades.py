@@ -60,7 +60,9 @@ def main(fleet_of, order, ready):
     fleet.boot()
     fleet.form_mesh()
     fleet.apply(DOCUMENTS)
-    fleet.admin.run("hearten discover --apply")
+    # 0.1.0 has no recipes.
+    if fleet.admin.succeeds("hearten discover --help"):
+        fleet.admin.run("hearten discover --apply")
     ready()
     admin, load = fleet.admin, Load(fleet)
     before = admin.api("status")
