@@ -359,12 +359,16 @@ async fn of_found_container(
     // The engine has its own time for the start of a container with a health check.
     let runs =
         matches!(found.phase, Phase::Running(_)) && !matches!(check.probe, ProbeSpec::Container(_));
+    let state = match probed.0.verdict == Verdict::Fail {
+        true => found.state_while_failing(&history, uptime()),
+        false => found.state(&history, uptime()),
+    };
+    // The check of a container passes after any exit with 0.
+    let has_failed =
+        state == ServiceState::CannotStart && matches!(check.probe, ProbeSpec::Container(_));
     let sample = Sample {
-        result: probed.0.verdict,
-        state: match probed.0.verdict == Verdict::Fail {
-            true => found.state_while_failing(&history, uptime()),
-            false => found.state(&history, uptime()),
-        },
+        result: if has_failed { Verdict::Fail } else { probed.0.verdict },
+        state,
         should_run: check.name.item().is_none() || history.expected.should_run,
         uptime: runs.then(|| age(container.details.state.times()[0])),
     };

@@ -16,7 +16,7 @@ UP = "cd /srv/store; docker compose up -d -t 1"
 PID = "docker inspect -f '{{.State.Pid}}'"
 
 
-def project(scene, host, adapt=lambda: None):
+def project(scene, host, adapt=lambda host: None):
     put(host, "/etc/docker/daemon.json", '{"dns": ["10.0.0.254"]}')
     host.run("""systemctl -q enable --now docker; install -D /bin/busybox /tmp/image/bin/busybox; cd /tmp/image; mkdir -m 1777 tmp; chmod 755 .
         ln -s busybox bin/sh
@@ -31,7 +31,7 @@ def project(scene, host, adapt=lambda: None):
         "  app: {image: tools, restart: always, env_file: .env, volumes: ['pages:/pages', /scratch], init: true,",
         "    command: [busybox, sh, -c, 'echo Welcome >/pages/index.html; busybox httpd -f -h /pages -p $$PORT']}",
         "volumes: {pages: {}}")
-    adapt()
+    adapt(host)
     host.run(UP)
     wait_until(host, VISIT)
     scene.protect()
@@ -122,17 +122,28 @@ def compose_invalid_edit(scene, host):
     return found[0]["cause"]
 
 
-def compose_stopped_database(scene, host):
-    """Someone stops what the application needs. It has no restart policy, and only its port shows that it is no job."""
-    def with_database():
-        host.run("""cd /srv/store; sed 's|listen 80|listen 7000|; s|app:7000|database:7100|' nginx.conf >app.conf
-            sed -i '/^  app:/,$d' compose.yaml""")
-        host.run("cat >>/srv/store/compose.yaml", input="""  app: {image: tools, command: nginx -e stderr, restart: always, depends_on: [database],
+def add_database(host):
+    host.run("""cd /srv/store; sed 's|listen 80|listen 7000|; s|app:7000|database:7100|' nginx.conf >app.conf
+        sed -i '/^  app:/,$d' compose.yaml""")
+    host.run("cat >>/srv/store/compose.yaml", input="""  app: {image: tools, command: nginx -e stderr, restart: always, depends_on: [database],
     volumes: ['./app.conf:/etc/nginx/nginx.conf:ro']}
   database: {image: tools, init: true, command: [busybox, sh, -c, 'echo Welcome >/tmp/index.html; busybox httpd -f -h /tmp -p 7100']}
 """)
 
-    project(scene, host, with_database)
+
+def compose_database_exits_with_zero(scene, host):
+    """After an edit, a server without a restart policy ends at once, and without an error."""
+    project(scene, host, add_database)
+    host.run(f"sed -i 's/-p 7100/-p 7100 -Z; exit 0/' /srv/store/compose.yaml; {UP} --no-deps database")
+    message = names(scene, "store-database-1.*compose.yaml")
+    if not happens(lambda: re.search("store-database-1 +cannot start", host.attempt("hearten status").stdout)):
+        raise Missed(host.attempt("hearten status").stdout)
+    return message
+
+
+def compose_stopped_database(scene, host):
+    """Someone stops what the application needs. It has no restart policy, and only its port shows that it is no job."""
+    project(scene, host, add_database)
     host.run("docker stop -t 1 store-database-1")
     happens(scene.problems)
     message = names(scene, r"store-database-1.*store\.example")

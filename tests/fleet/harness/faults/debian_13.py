@@ -91,7 +91,7 @@ SITUATIONS = {play.__name__.replace("_", "-"): play for play in [
     compose.compose_killed_engine, compose.compose_failed_start,
     compose.compose_broken_engine, compose.compose_pruned_image, compose.compose_unhealthy_container, compose.compose_down,
     compose.compose_backup_stops_container, compose.compose_swarm_service, compose.compose_ordinary_work,
-    compose.compose_stopped_database, compose.compose_cost_of_fifty]}
+    compose.compose_stopped_database, compose.compose_database_exits_with_zero, compose.compose_cost_of_fifty]}
 # The others get the software of "quadlet".
 STACKS = {"supervisord-without-autostart": "supervisor",
           "supervisord-programs": "supervisor", "pm2-programs": "pm2", "deploy-of-a-program": "supervisor",
