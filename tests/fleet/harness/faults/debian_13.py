@@ -63,7 +63,8 @@ def podman_health_check(scene, host):
     happens(scene.problems, 20)
     scene.has_been_quiet()
     host.run("podman exec cache busybox rm /ready")
-    scene.reports(Unit(host, "cache"), "unhealthy")
+    # It is restarted once, and then has its start period again.
+    scene.reports(Unit(host, "cache"), "unhealthy", seconds=330)
 
 
 def rootless_container(scene, host):
