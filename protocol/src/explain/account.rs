@@ -45,7 +45,7 @@ pub fn is_step_for_another_fault(incident: &Incident, entry: &TimelineEntry) -> 
     })
 }
 
-/// Like [`line`], with the service in place of a recipe's check.
+/// Like [`line()`], with the service in place of a recipe's check.
 pub fn plain_line(context: &AgentContext, incident: &Incident, entry: &TimelineEntry) -> String {
     if let Fact::Held(Refusal::AwaitingApproval { step: place, .. }) = entry.fact {
         return format!("asked whether to run {}", step(incident, place));
