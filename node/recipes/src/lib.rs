@@ -21,6 +21,7 @@ pub mod mesh_wide_plan;
 #[cfg(test)]
 mod mesh_wide_tests;
 mod older_formats;
+mod origin;
 mod plan;
 mod recipe;
 #[doc(hidden)]
@@ -42,5 +43,5 @@ pub use recipe::{FOLDER, Recipe, RecipeError, load};
 #[doc(hidden)]
 pub mod internal {
     pub use crate::older_formats::{fit_format, has_healing, text_for_format};
-    pub use crate::version_marks::is_of_recipe;
+    pub use crate::origin::is_of_recipe;
 }

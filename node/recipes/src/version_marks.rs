@@ -3,8 +3,8 @@
 //! It has the digest of the keys as the recipe wrote them, and survives an edit. So it tells an edit from a
 //! new version.
 
-use crate::{finding::label_key, recipe::Recipe};
-use protocol::document::{source_text::Written, spec::CheckSpec};
+use crate::recipe::Recipe;
+use protocol::document::source_text::Written;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use toml_edit::{DocumentMut, Item};
@@ -25,18 +25,6 @@ fn marker(recipe: &Recipe) -> String {
 
 pub(crate) fn version_of<'a>(recipe: &Recipe, document: &'a Written) -> Option<&'a str> {
     document.text.split_once(marker(recipe).trim_start())?.1.split_whitespace().next()
-}
-
-/// Whether `discover` has written it, also after an export. A recipe for single hosts has no comment, but its own label.
-pub fn is_of_recipe(document: &Written) -> bool {
-    let is_mark = |comment: &str| comment.split(' ').nth(1) == Some("version");
-    let has_own_label = |check: &CheckSpec| {
-        let own = label_key(check.name.as_str());
-        check.selector.0.keys().any(|key| format!("{own}_").starts_with(&format!("{key}_")))
-    };
-    document.file.starts_with("discovered/")
-        || document.text.split("# recipe ").skip(1).any(is_mark)
-        || document.spec().as_check().is_some_and(has_own_label)
 }
 
 /// Adds the comment to each document.

@@ -129,12 +129,12 @@ pub(super) fn on_host(agent: &Agent, peer: PeerId) -> BTreeMap<(bool, String), S
             Entry::Occupied(mut place) => place.get_mut().merge(seen),
         }
     }
-    doubt_starts(&mut all);
+    hide_false_starts(&mut all);
     all
 }
 
 /// A site gets time for its errors, as if its application started. That is no start if a service has died.
-fn doubt_starts(all: &mut BTreeMap<(bool, String), Seen<'_>>) {
+fn hide_false_starts(all: &mut BTreeMap<(bool, String), Seen<'_>>) {
     use ServiceStatus::{CannotStart, Crashed, Looping, Starting};
     if all.values().any(|it| matches!(it.status, Some(Crashed | CannotStart | Looping))) {
         let sites = all.iter_mut().filter(|((is_site, _), _)| *is_site);
@@ -247,7 +247,7 @@ mod tests {
             let mut all =
                 [((false, "shop".to_owned()), seen(application)), (site.clone(), seen(Starting))]
                     .into();
-            doubt_starts(&mut all);
+            hide_false_starts(&mut all);
             assert_eq!(all[&site].word(), expected);
         }
     }
