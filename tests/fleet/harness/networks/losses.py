@@ -58,9 +58,10 @@ def each_host(mesh, layout):
 
 
 def surveyed(host):
-    """Waits until both other hosts have pinged it."""
+    """Waits until both other hosts have asked its kernel. If a reset comes at once, they may send no ping."""
     shell("""nft 'table ip seen { set pings { type ipv4_addr; flags dynamic; }
-        chain seen { type filter hook input priority -1; ct state new icmp type echo-request add @pings { ip saddr }; }; }'""", host.name)
+        chain seen { type filter hook input priority -1;
+            ct state new icmp type echo-request add @pings { ip saddr }; tcp dport 4327 add @pings { ip saddr }; }; }'""", host.name)
     until("the pings of the voters", lambda: "," in shell("nft list set ip seen pings", host.name))
     shell("nft flush set ip seen pings", host.name)
 
