@@ -73,7 +73,8 @@ def orders(host):
         install -d -o www-data /var/log/orders /srv/orders; echo 127.0.0.1 queue.internal >>/etc/hosts
         {AS_POSTGRES} psql -qc "create role orders login password '{PASSWORD}'"
         openssl req -x509 -newkey ed25519 -nodes -days 90 -subj /CN=orders -keyout /etc/orders.key -out /etc/orders.pem 2>/dev/null
-        systemctl daemon-reload; systemctl -q disable --now shop; systemctl -q enable --now orders invoices.timer; systemctl reload nginx""")
+        systemctl daemon-reload; systemctl -q disable --now shop; systemctl reset-failed
+        systemctl -q enable --now orders invoices.timer; systemctl reload nginx""")
 
 
 def in_place_of_nginx(host, unit):
