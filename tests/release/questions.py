@@ -7,7 +7,7 @@ LISTINGS = [
     "document diff 2 3", "check list", "runbook list", "incident list", "incident list --open",
     "job list", "alert list", "stream list", "agentless list", "maintenance list",
     "operator list", "review", "audit --limit 1000", "explain --check queue --host member",
-    "runbook show unused", "runbook record restart-web", "hold list",
+    "runbook show unused", "runbook record restart-web", "hold list", "approve --list",
     *(f"stats --by {by}" for by in ["runbook", "step", "host", "problem"]),
     "GET /v1/status", "GET /v1/incidents", "GET /v1/hosts", "GET /v1/checks", "GET /v1/runbooks",
     "GET /v1/jobs", "GET /v1/alerts", "GET /v1/documents", "GET /v1/stats", "GET /v1/changes",
