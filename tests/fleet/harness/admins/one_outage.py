@@ -12,6 +12,7 @@ from .units import CURL, application, nginx, put, wait_until
 situation = Topic()
 
 STATE = "/var/lib/hearten/services.json"
+CART_SETTINGS = "/etc/cart.conf"
 
 
 def break_cart(scene, host):
@@ -23,6 +24,25 @@ def break_cart(scene, host):
     scene.protect()
     wait_until(host, "grep -q nginx.service /var/lib/hearten/changes/services.json")
     host.run("sleep 25; sed -i --follow-symlinks s/7001/7002/ /etc/nginx/sites-enabled/*; systemctl reload nginx")
+    if not (found := happens(lambda: scene.problems(APPROVAL))):
+        raise Missed(f"no question: {scene.messages()}")
+    return found[0]
+
+
+def serve_cart(scene, host):
+    host.run("echo ok >/srv/cart")
+    put(host, CART_SETTINGS, "module = http.server")
+    application(host, "cart", "exec python3 -m $(cut -d = -f 2 $SETTINGS) -b 127.0.0.1 -d /srv 7001", f"Environment=SETTINGS={CART_SETTINGS}")
+    nginx(host, "listen 80; location / { proxy_pass http://127.0.0.1:7001; }")
+    keep_visiting(host, "127.0.0.1/cart")
+    scene.protect()
+    wait_until(host, "grep -q cart.service /var/lib/hearten/changes/services.json")
+
+
+def mistype(scene, host):
+    """Keeps the application of `serve_cart` from starting. Returns the question."""
+    host.run(f"sleep 20; sed -i s/server/sever/ {CART_SETTINGS}; systemctl restart cart")
+    wait_until(host, "hearten explain --check sites --host web-1 | grep 'part of the outage'")
     if not (found := happens(lambda: scene.problems(APPROVAL))):
         raise Missed(f"no question: {scene.messages()}")
     return found[0]
@@ -66,19 +86,10 @@ def damaged_good_state(scene, host):
 @situation(ci=True, seconds=140)
 def one_typo_one_incident(scene, host):
     """An application can't start, so its unit, its site and the visitors of its proxy fail."""
-    host.run("echo ok >/srv/cart")
-    put(host, "/etc/cart.conf", "module = http.server")
-    application(host, "cart", "exec python3 -m $(cut -d = -f 2 $SETTINGS) -b 127.0.0.1 -d /srv 7001", "Environment=SETTINGS=/etc/cart.conf")
-    nginx(host, "listen 80; location / { proxy_pass http://127.0.0.1:7001; }")
-    keep_visiting(host, "127.0.0.1/cart")
-    scene.protect()
-    wait_until(host, "grep -q cart.service /var/lib/hearten/changes/services.json")
-    host.run("sleep 20; sed -i s/server/sever/ /etc/cart.conf; systemctl restart cart")
-    wait_until(host, "hearten explain --check sites --host web-1 | grep 'part of the outage'")
-    if not (found := happens(lambda: scene.problems(APPROVAL))):
-        raise Missed(f"no question: {scene.messages()}")
+    serve_cart(scene, host)
+    question = mistype(scene, host)
     stays_open(scene, 20)
-    return ends_with_one_approval(scene, host, found[0])
+    return ends_with_one_approval(scene, host, question)
 
 
 @situation(ci=True, seconds=170)
