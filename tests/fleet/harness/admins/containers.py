@@ -3,7 +3,7 @@
 import shlex
 
 from ..system import Wrong
-from .situation import FalseAlarm, Missed, Topic
+from .situation import FalseAlarm, Harm, Missed, Topic
 from .units import wait_until
 
 situation = Topic()
@@ -157,7 +157,7 @@ def loop_named(scene, host):
 @situation(**DOCKER)
 @situation(**PODMAN)
 def unhealthy(scene, host):
-    """A container runs, but fails its health check. It is restarted only after an approval."""
+    """A container runs, but fails its health check. It is restarted once, and no one is woken."""
     app = Container(host, "storefront", f"rm -f /shared/fault; {DEAF}",
                     "--stop-timeout 1 --health-cmd 'test ! -e /shared/fault' --health-interval 5s --health-retries 1")
     if host.engine == "podman":
@@ -166,7 +166,12 @@ def unhealthy(scene, host):
     wait_until(host, f"{host.engine} ps | grep -F '(healthy)'")
     scene.protect()
     host.run("touch /run/shared/fault")
-    scene.repairs_after_approval(app)
+    scene.repairs(app)
+    wait_until(host, f"{host.engine} ps | grep -F '(healthy)'")
+    if (restarts := app.starts() - app.known_starts) > 1:
+        raise Harm(f"{app.name} was started {restarts} times")
+    app.remember()
+    scene.ignores(app, seconds=40)
 
 
 @situation(**DOCKER)
