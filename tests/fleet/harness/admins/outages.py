@@ -6,7 +6,7 @@ import time
 from ..documents import example
 from ..system import wait_for
 from .scene import happens, is_shown_as_stopped
-from .situation import Missed, Topic
+from .situation import FalseAlarm, Missed, Topic
 from .units import CURL, Unit, application, nginx, put, wait_until
 
 situation = Topic()
@@ -185,12 +185,16 @@ def haproxy_site_errors(scene, host):
 @situation(seconds=60)
 def frozen_site(scene, host):
     """The application takes requests, and answers none, also after its restart. The time until the message is printed."""
-    _, web = shop_behind_nginx(host)
+    app, _ = shop_behind_nginx(host)
     scene.protect()
     host.run("touch /run/hangs")
-    began, web.word = time.monotonic(), "shop.example"
-    wait_for("a message about the site", lambda: scene.problems(web.word), 170)
+    began = time.monotonic()
+    # The check of the application can fail before that of its site, and then leads the message.
+    scene.reports(app, "^ops problem: ", "doesn't answer", "waits for approval")
     print(f"frozen-site: the message came after {time.monotonic() - began:.1f} s", file=sys.stderr)
+    wait_until(host, "hearten status | grep 'shop.example  *frozen'")
+    if happens(lambda: len(scene.problems()) > 1, 20):
+        raise FalseAlarm(f"several messages for one outage: {scene.problems()}")
 
 
 @situation(seconds=110)
