@@ -78,6 +78,8 @@ pub(crate) struct Recent {
     pub(crate) logged_work_at: Option<Duration>,
     /// For a site: whether its failure has begun with the start of a service.
     pub(crate) has_failed_at_start: bool,
+    /// For a site: the silent one that has once stood in its place.
+    pub(crate) replaced_by: Option<String>,
     pub(crate) visit: Option<(Duration, Visit)>,
     pub(crate) reach_due: Duration,
     pub(crate) is_accepted: bool,

@@ -50,12 +50,19 @@ pub(crate) fn follow(
     let (now, is_known) = (around.now, site.deviations.get(&Signal::Successor).is_some());
     let has_served = site.good.site.normal.is_some();
     let is_on_trial = has_served && now.mono < loaded + SETTLES_WITHIN;
-    let successor = around.successor.as_ref().filter(|it| is_known || (it.is_new && is_on_trial));
+    // After an undo, the same mistake can return before the list of sites has shown its end.
+    let is_back = |it: &Successor<'_>| site.recent.replaced_by.as_deref() == Some(it.url);
+    let successor = around
+        .successor
+        .as_ref()
+        .filter(|it| is_known || ((it.is_new || is_back(it)) && is_on_trial));
+    site.recent.watched_since = None;
     let (text, lasts) = match successor {
         _ if is_wanted && has_served => {
             ("is no longer in the configuration of its server".to_owned(), RETURNS_WITHIN)
         }
         Some(Successor { url, .. }) => {
+            site.recent.replaced_by = Some((*url).to_owned());
             (format!("was replaced by {url}, which has never answered"), SETTLES_WITHIN)
         }
         None => {

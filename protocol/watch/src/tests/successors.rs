@@ -73,3 +73,37 @@ fn site_that_a_check_asks_for_must_stay_until_that_check_is_removed() {
     };
     assert_eq!([true, true, false].map(&mut renamed), [false, true, false]);
 }
+
+#[test]
+fn mistake_that_returns_after_its_undo_is_an_outage_again() {
+    const TYPO: &str = "https://http";
+    for (pause, was_absence_seen) in [(20, false), (20, true), (86_400, true)] {
+        let mut host = Host::new();
+        visit(&mut host, SHOP);
+        for _ in 0..2 {
+            host.pass(pause);
+            host.load();
+            assert!(matches!(without_shop(&mut host, TYPO), Health::Waits(_)), "{pause}");
+            assert!(fails(&without_shop(&mut host, TYPO)));
+            host.load();
+            assert!(matches!(visit(&mut host, SHOP), Health::Works(_)));
+            if was_absence_seen {
+                let (others, loaded) = (vec![SHOP.to_owned()], host.sample.run.loaded);
+                tell(&mut host, TYPO, Sample::RemovedSite { others, loaded, is_wanted: false });
+            }
+        }
+    }
+}
+
+#[test]
+fn silent_site_is_new_again_after_its_removal() {
+    let mut host = Host::new();
+    visit(&mut host, SHOP);
+    visit(&mut host, "https://gzip");
+    let (others, loaded) = (vec![SHOP.to_owned()], host.sample.run.loaded);
+    tell(&mut host, "https://gzip", Sample::RemovedSite { others, loaded, is_wanted: false });
+    host.pass(600);
+    host.load();
+    without_shop(&mut host, "https://gzip");
+    assert!(fails(&without_shop(&mut host, "https://gzip")));
+}
