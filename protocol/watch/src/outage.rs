@@ -103,7 +103,9 @@ pub(crate) fn assign(results: &mut Results, name: &Name, count: &mut u64) {
     results.0.entry(name.clone()).and_modify(|it| it.outage = number);
 }
 
-/// The checks of backends that may still find the cause of this failure, each with whether it should run now.
+/// The checks that may still find the cause of this failure, each with whether it should run now.
+///
+/// These are the checks of its backends. For `work`, they include the probes of its own service, which may run rarely.
 pub(crate) fn awaited<'a>(
     results: &'a Results,
     own: &Check,
@@ -117,20 +119,27 @@ pub(crate) fn awaited<'a>(
     }) else {
         return Vec::new();
     };
-    let is_open = |it: &Check| match it.latest.failures_in_row {
-        // Its manager may still give it up.
-        0 if it.latest.status == Some(ServiceStatus::Starting) => true,
-        // A deadlock only shows when enough connections wait.
-        0 => it.latest.at < Some(since) || (it.kind != CheckKind::State && has_queue(&it.service)),
-        count => count < FAILS_AFTER && it.latest.status != Some(ServiceStatus::Crashed),
-    };
-    let all = results.0.iter().filter(|(_, it)| {
+    let is_of_backend = |it: &Check| {
         matches!(
             it.kind,
             CheckKind::State | CheckKind::Probe | CheckKind::Listener | CheckKind::Program
         ) && own.cause.backends.contains(&it.service)
-            && it.is_current(now.mono)
-            && is_open(it)
+    };
+    let is_own_probe = |it: &Check| {
+        (own.kind, it.kind) == (CheckKind::Work, CheckKind::Probe) && it.service == own.service
+    };
+    let is_open = |it: &Check| match it.latest.failures_in_row {
+        // Its manager may still give it up.
+        0 if it.latest.status == Some(ServiceStatus::Starting) => true,
+        // A deadlock only shows when enough connections wait.
+        0 => {
+            it.latest.at < Some(since)
+                || (it.kind != CheckKind::State && is_of_backend(it) && has_queue(&it.service))
+        }
+        count => count < FAILS_AFTER && it.latest.status != Some(ServiceStatus::Crashed),
+    };
+    let all = results.0.iter().filter(|(_, it)| {
+        (is_of_backend(it) || is_own_probe(it)) && it.is_current(now.mono) && is_open(it)
     });
     all.map(|(name, it)| (name, it.latest.at.is_some_and(|at| now.mono >= at + RECHECK_EVERY)))
         .collect()

@@ -101,6 +101,8 @@ pub struct Run {
     pub has_failed_reload: bool,
     /// The test of its configuration reports an invalid edit.
     pub has_test: bool,
+    /// Its manager ends it after this time without a sign of life.
+    pub watchdog: Option<Duration>,
 }
 
 /// The activity of a running service since its last sample.

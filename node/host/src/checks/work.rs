@@ -112,7 +112,7 @@ pub(super) async fn probe(
             has_guests: unit.spares_children() && unit.main_pid != 0 && manager.is_none(),
             needs_ports: manager.is_none() && (unit.has_exited() || unit.spares_children()),
             loaded,
-
+            watchdog: unit.watchdog(),
             has_failed_reload: unit.has_failed_reload(),
             has_test: reload::has_test(&unit),
             ..subject.run

@@ -19,6 +19,8 @@ const STARTS_WITHIN: Duration = Duration::from_secs(600);
 const STUCK_MIN: u32 = 3;
 /// A queue that stays long, but is not stuck for this time, is that of a busy server.
 const MOVES_FOR: Duration = Duration::from_secs(300);
+/// A watchdog with at most this time comes first for a suspended process. It is that of systemd's own services.
+const WATCHDOG_MAX: Duration = Duration::from_secs(180);
 
 pub(crate) fn follow(service: &mut Service, sample: &WorkSample, now: Now) {
     if sample.run.has_guests {
@@ -32,9 +34,11 @@ pub(crate) fn follow(service: &mut Service, sample: &WorkSample, now: Now) {
 fn follow_roles(Service { good, deviations, .. }: &mut Service, sample: &WorkSample, now: Now) {
     let members = if sample.run.has_guests { &[] } else { &sample.members[..] };
     match good.roles.record(members, &sample.run.load, now.mono) {
-        Some(fault @ RoleFault::Suspended(_)) => deviations
-            .see(Signal::Suspended, Effect::Suspended, fault.to_string(), now)
-            .confirm_if(true),
+        Some(fault @ RoleFault::Suspended(_)) => {
+            let watchdog = sample.run.watchdog.filter(|it| *it <= WATCHDOG_MAX);
+            let one = deviations.see(Signal::Suspended, Effect::Suspended, fault.to_string(), now);
+            one.confirm_if(now.mono >= one.first + watchdog.unwrap_or_default());
+        }
         Some(fault) => {
             deviations.see(Signal::Role, Effect::Loss, fault.to_string(), now).confirm_if(true)
         }

@@ -145,3 +145,24 @@ fn services_that_one_command_has_locked_out_have_one_end() {
         assert_eq!(part(&host, MAIL).is_some(), is_one_outage);
     }
 }
+
+#[test]
+fn work_waits_until_the_probe_of_its_service_has_a_verdict() {
+    const WORK: Check = ("work:mail", CheckKind::Work, "mail");
+    const PROBE: Check = ("smtp:mail", CheckKind::Probe, "mail");
+    for results in [&[Serving][..], &[Frozen, Frozen]] {
+        let mut host = Host::new();
+        for check in [PROBE, MAIL, ("http:app", CheckKind::Probe, "app")] {
+            host.check(check, Serving);
+        }
+        host.pass(20);
+        fail(&mut host, WORK, &[]);
+        for status in results {
+            let (part, due) = host.watch.outage_of(&name(WORK.0), host.now).unwrap();
+            assert_eq!((part.awaits_backend, due), (true, vec![name(PROBE.0)]));
+            host.check(PROBE, *status);
+            host.pass(5);
+        }
+        assert!(!part(&host, WORK).unwrap().awaits_backend);
+    }
+}

@@ -288,3 +288,20 @@ fn stuck_queue_only_ends_when_it_drains() {
     assert_eq!(fails_with(&[0, 101, 101, 101]), [false, false, false, true]);
     assert_eq!(fails_with(&[90, 93, 91, 101, 95, 40]), [true, true, true, true, true, false]);
 }
+
+#[test]
+fn suspended_process_is_left_to_a_watchdog_until_that_was_due() {
+    use protocol::service::{Origin, RoleMember};
+    for (watchdog, expected) in [(None, 20), (Some(180), 200), (Some(3_600), 20)] {
+        let mut host = Host::new();
+        host.sample.run.watchdog = watchdog.map(Duration::from_secs);
+        host.sample.members = vec![RoleMember {
+            name: "app".to_owned(),
+            origin: Origin::Launched,
+            age: Duration::from_secs(600),
+            is_suspended: true,
+        }];
+        let first = host.repeat("", 10, 300).iter().position(fails);
+        assert_eq!(first.map(|it| (it + 1) * 10), Some(expected), "{watchdog:?}");
+    }
+}

@@ -67,6 +67,8 @@ pub(crate) struct UnitState {
     pub(super) success_exit_status: (Vec<i32>, Vec<i32>),
     #[serde(rename = "RuntimeMaxUSec")]
     pub(super) runtime_max_micros: Option<u64>,
+    #[serde(rename = "WatchdogUSec", with = "micros")]
+    pub(super) watchdog: Duration,
     pub(super) remain_after_exit: bool,
     pub(super) refuse_manual_start: bool,
     pub(super) kill_mode: String,
@@ -215,6 +217,11 @@ impl UnitState {
     /// Whether its stop only ends the main process. The others are sessions or jobs.
     pub(crate) fn spares_children(&self) -> bool {
         self.kill_mode == "process"
+    }
+
+    /// The value is zero or the largest number if it has none.
+    pub(crate) fn watchdog(&self) -> Option<Duration> {
+        Some(self.watchdog).filter(|it| !it.is_zero() && *it < Duration::from_micros(u64::MAX))
     }
 
     /// Empty if it has not run.
