@@ -111,6 +111,10 @@ fn only_in(text: &str, other: &str) -> Vec<String> {
     text.lines().filter_map(statement).filter(|line| !is_known(line)).map(str::to_owned).collect()
 }
 
+fn without_end(line: &str) -> &str {
+    Some(line.trim_end_matches([';', ' ', '}'])).filter(|it| !it.is_empty()).unwrap_or(line)
+}
+
 pub(crate) fn shortened(text: &str, max: usize) -> String {
     let short: String = text
         .chars()
@@ -186,9 +190,12 @@ impl Change {
             touch.state.clone().or(Some(unknown)).filter(|_| touch.kind != TouchKind::Created);
         let (subject, states) = (Subject::File(path.to_owned()), [before, touch.state.clone()]);
         let access = touch.state.iter().filter(|it| it.kind != Kind::Link);
+        // The earlier owner and mode are not known. After a write, they are rarely what has changed.
+        let start =
+            if touch.kind == TouchKind::Written { "new content, with" } else { "it now has" };
         Self {
             access: access
-                .map(|it| format!("it now has owner {} and mode {:o}", host.owner(it), it.mode))
+                .map(|it| format!("{start} owner {} and mode {:o}", host.owner(it), it.mode))
                 .collect(),
             author: touch.author.clone(),
             unrecorded: Some(touch.kind),
@@ -321,25 +328,29 @@ impl Change {
         };
         let rest = all().count() - old.iter().chain(&new).count();
         let [old, new] = [old, new].map(|line| line.map(|line| self.privacy.shown(line)));
+        let only_end_differs = old.as_deref().map(without_end) == new.as_deref().map(without_end);
         let quote = |line: &str| {
-            let bare = line.trim_end_matches([';', ' ', '}']);
-            shortened(if bare.is_empty() { line } else { bare }, QUOTE_CHARACTERS_MAX)
+            let keeps_end = only_end_differs && old != new;
+            shortened(if keeps_end { line } else { without_end(line) }, QUOTE_CHARACTERS_MAX)
         };
-        let text = match (old, new) {
-            (Some(old), Some(new)) if old == new => format!("another value in {}", quote(&old)),
+        let text = match (old.as_deref(), new.as_deref()) {
+            (Some(old), Some(new)) if old == new => format!("another value in {}", quote(old)),
             (Some(old), Some(new)) => {
                 let same = old.split(' ').zip(new.split(' ')).take_while(|(a, b)| a == b).count();
                 let same = same.min(new.split(' ').count() - 1);
                 // The word before the difference says what it is.
                 let is_name = |place: &usize| old.split(' ').nth(*place) != Some("=");
                 let context = (0..same).rfind(is_name).unwrap_or(0);
+                // A word that was added or removed only shows beside the others.
+                let is_replaced = old.split(' ').count() == new.split(' ').count();
+                let same = if is_replaced && !only_end_differs { same } else { context };
                 let [old, new] = [(old, context), (new, same)].map(|(line, skipped)| {
                     line.split(' ').skip(skipped).collect::<Vec<_>>().join(" ")
                 });
                 format!("{} → {}", quote(&old), quote(&new))
             }
-            (Some(old), None) => format!("removed `{}`", quote(&old)),
-            (None, new) => format!("added `{}`", quote(&new?)),
+            (Some(old), None) => format!("removed `{}`", quote(old)),
+            (None, new) => format!("added `{}`", quote(new?)),
         };
         Some(if rest == 0 { text } else { format!("{text} (and {})", counted(rest, "more line")) })
     }

@@ -256,15 +256,20 @@ impl Failure<'_> {
         let unloaded = ranked.iter().find(|one| !one.has_worked && !self.is_new_data(one));
         let since = earlier(self.passed_at, UNNAMED_WITHIN)
             .max(self.history.time_of_latest(FILES_COMPARED_MAX));
-        let known =
-            match (unloaded, self.history.events_since(since, self.services, self.host).len()) {
-                (Some(one), _) => self.sentence(one, passwords),
-                (None, 0) => "The host has recorded no recent change".to_owned(),
-                (None, count) => format!(
-                    "Nothing points to the {} of this host: see `hearten changes`",
-                    counted(count, "recent change")
-                ),
-            };
+        let known = match (
+            unloaded,
+            self.history.events_since(since, self.services, self.host).len(),
+        ) {
+            (Some(one), _) => self.sentence(one, passwords),
+            (None, 0) => "The host has recorded no recent change".to_owned(),
+            (None, 1) => {
+                "Nothing points to the only recent change of this host: see `hearten changes`"
+                    .to_owned()
+            }
+            (None, count) => format!(
+                "Nothing points to the {count} recent changes of this host: see `hearten changes`"
+            ),
+        };
         let is_own = |folder: &&String| self.known().any(|(_, it)| it.role_of(folder).is_some());
         let unknown = self.history.incomplete.iter().chain(&self.history.left_out);
         match &Vec::from_iter(unknown.filter(is_own).take(2).cloned())[..] {

@@ -122,8 +122,9 @@ impl fmt::Display for WayBack {
             Self::ByHand(advice) => {
                 return write!(f, "To go back, {advice}");
             }
-            Self::Left(path, objection) => (short(path), objection),
+            Self::Left(path, objection) => (path, objection),
         };
+        let (advice, path) = (objection.advice(path), short(path));
         f.write_str("No undo is offered, because ")?;
         match objection {
             Objection::Data => write!(f, "{path} may be data"),
@@ -158,6 +159,33 @@ impl fmt::Display for WayBack {
             Objection::OtherCause => write!(f, "{path} may not be the cause"),
             Objection::OfHost => write!(f, "this step doesn't restore {path}"),
             Objection::TooMany => write!(f, "too many files have changed with {path}"),
+        }?;
+        advice.map_or(Ok(()), |it| write!(f, ". {it}"))
+    }
+}
+
+impl Objection {
+    /// What a person can do instead.
+    fn advice(&self, path: &str) -> Option<String> {
+        // People paste the command into a shell of root, and a visitor may have chosen the name of the file.
+        let is_plain = path.starts_with('/')
+            && path.len() <= PATH_CHARACTERS_MAX
+            && path.chars().all(|c| c.is_ascii_alphanumeric() || "/._-@+".contains(c));
+        match self {
+            Self::Data
+            | Self::UnknownWriter
+            | Self::Credentials
+            | Self::Rival(_)
+            | Self::Removal
+            | Self::OtherEdit(_)
+            | Self::TooMany
+            | Self::OtherCause => is_plain.then(|| {
+                format!("To decide yourself, run `hearten undo {path} --show` as root on that host")
+            }),
+            Self::NoCopy | Self::NotRecorded | Self::CannotBeKept => {
+                Some("Correct it by hand, or restore it from a backup".to_owned())
+            }
+            Self::ReleaseIsGone | Self::Declined(_) | Self::Dependencies | Self::OfHost => None,
         }
     }
 }

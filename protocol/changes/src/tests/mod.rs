@@ -262,7 +262,7 @@ fn harmless_changes_are_no_cause_of_another_fault() {
     let Findings { diagnosis, undo, service, .. } = server.findings();
     assert_eq!(
         diagnosis.text(),
-        "shop.service logs: OSError: /srv/busy.lock exists. Nothing points to the 1 recent change of this host: see `hearten changes`"
+        "shop.service logs: OSError: /srv/busy.lock exists. Nothing points to the only recent change of this host: see `hearten changes`"
     );
     assert_eq!((undo, service.as_deref()), (Vec::new(), Some("shop.service")));
     let mut server = Server::with_harmless_changes();

@@ -17,7 +17,10 @@ fn mode_of_data_returns_unless_it_is_another_file() {
     const DATA: &str = "/srv/shop/orders.db";
     for (inode, hint) in [
         (7, "An undo would restore /srv/shop/orders.db. That gives the user 33 access again"),
-        (8, "No undo is offered, because /srv/shop/orders.db may be data"),
+        (
+            8,
+            "may be data. To decide yourself, run `hearten undo /srv/shop/orders.db --show` as root on that host",
+        ),
     ] {
         let mut server = Server::with_application();
         server.shop().written.insert(DATA.to_owned());

@@ -29,7 +29,7 @@ fn change_with_which_the_service_has_started_is_not_blamed_for_a_failed_start() 
     let mut server = after_harmless_work();
     server.involved[1].down_since = Some(at(10_003));
     let text = server.findings().diagnosis.text();
-    assert!(!text.contains("region") && text.contains("the 1 recent change"), "{text}");
+    assert!(!text.contains("region") && text.contains("the only recent change"), "{text}");
 }
 
 #[test]

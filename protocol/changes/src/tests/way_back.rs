@@ -271,3 +271,31 @@ fn named_change_without_an_offer_has_a_reason() {
     server.write("firewall", "policy accept;\ntcp dport 80 drop", 9_997);
     server.assert_leaves("No undo is offered, because this step doesn't restore the firewall");
 }
+
+#[test]
+fn refusal_says_what_to_do_but_puts_no_strange_name_into_a_command() {
+    for (path, has_command) in [("/srv/shop/app.yml", true), ("/srv/shop/$(reboot).yml", false)] {
+        let mut server = Server::with_folder(path);
+        server.write(path, "workers: 40", 9_990);
+        server.assert_leaves("may be data");
+        let hint = server.findings().diagnosis.hint;
+        assert_eq!(hint.contains(&format!("run `hearten undo {path} --show`")), has_command);
+        assert_eq!(hint.contains('`'), has_command, "{hint}");
+    }
+}
+
+#[test]
+fn cause_shows_the_part_of_a_line_that_differs() {
+    for (old, new, expected) in [
+        ("index index.php;", "index index.php", "index index.php; → index index.php"),
+        ("gzip = on", "gzip on", "gzip = on → gzip on"),
+        ("listen 80 ssl;", "listen 80;", "listen 80 ssl → listen 80"),
+        ("listen 80;", "listen 81;", "listen 80 → 81"),
+    ] {
+        let mut server = Server::restarted();
+        server.write(MAIN, old, 2);
+        server.write(MAIN, new, 9_990);
+        let cause = server.findings().diagnosis.cause;
+        assert!(cause.contains(&format!(": {expected}")), "{cause}");
+    }
+}

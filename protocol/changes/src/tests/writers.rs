@@ -112,9 +112,7 @@ fn host_without_fanotify_says_why_it_is_careful() {
     let mut server = edited_by(None);
     server.restart_shop(&[10_000]);
     (server.history.touches, server.history.lacks_fanotify) = ([].into(), true);
-    assert!(
-        server.findings().diagnosis.hint.ends_with("without fanotify, its writer is not known")
-    );
+    assert!(server.findings().diagnosis.hint.contains("without fanotify, its writer is not known"));
 }
 
 #[test]
@@ -233,12 +231,26 @@ fn file_without_a_copy_is_not_called_data() {
     server.logs(0, "error: cannot load /etc/nginx/shop.pem");
     let hint = server.findings().diagnosis.hint;
     assert!(
-        hint.ends_with("no copy of /etc/nginx/shop.pem, which has a key or is no text"),
+        hint.contains("no copy of /etc/nginx/shop.pem, which has a key or is no text. Correct it"),
         "{hint}"
     );
     server.history.forget(&Subject::File("/etc/nginx/shop.pem".to_owned()));
     server.write("/etc/nginx/shop.pem", "", 1);
     server.put("/etc/nginx/shop.pem", None, "", 9_999);
     let hint = server.findings().diagnosis.hint;
-    assert!(hint.ends_with("keeps no versions of /etc/nginx/shop.pem"), "{hint}");
+    assert!(hint.contains("keeps no versions of /etc/nginx/shop.pem. Correct it"), "{hint}");
+}
+
+#[test]
+fn write_to_a_file_without_versions_is_not_told_as_a_new_owner() {
+    const CODE: &str = "/srv/shop/config.ru";
+    for (kind, words) in
+        [(TouchKind::Written, "new content, with owner"), (TouchKind::Access, "it now has owner")]
+    {
+        let mut server = Server::new();
+        server.touch(CODE, kind, 9_990);
+        server.logs(1, &format!("error: cannot load {CODE}"));
+        let cause = server.findings().diagnosis.cause;
+        assert!(cause.contains(words), "{cause}");
+    }
 }
