@@ -219,9 +219,14 @@ impl Agent {
         let speakers = self.context.speakers_on(peer, at);
         let Some(Incident { id, .. }) = self.context.speaker_for(peer, trigger, &speakers, at)
         else {
-            let text = "its backends are checked first, because their repair may end this failure";
-            let waits = self.context.awaits_backend(peer, trigger, at);
-            return waits.then(|| WhyNot::trigger(Reason::Muted, text.to_owned()));
+            let text = if self.context.awaits_backend(peer, trigger, at) {
+                "other checks run first, because their repair may end this failure"
+            } else if self.context.awaits_speaker(peer, trigger, at) {
+                "its agent has just started, and an open incident may already cover this failure"
+            } else {
+                return None;
+            };
+            return Some(WhyNot::trigger(Reason::Muted, text.to_owned()));
         };
         let text = format!("it is part of the outage of {id}");
         Some(WhyNot { incident: Some(*id), ..WhyNot::trigger(Reason::OpenIncident, text) })

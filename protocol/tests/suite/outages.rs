@@ -176,3 +176,23 @@ fn useless_repairs_in_a_row_delay_the_message_only_once() {
         driver.history()
     );
 }
+
+#[test]
+fn restart_of_the_agent_gives_no_second_question_but_hides_no_failure() {
+    for (returns, expected) in [(true, 1), (false, 2)] {
+        let mut driver = mesh(DOCUMENTS, Effect::Fails);
+        for (check, status) in [(APP, CannotStart), (SITE, AnswersWrongly)] {
+            set(&mut driver, check, status).can_undo = true;
+            driver.pass(30_000);
+        }
+        // The check with the incident reports last.
+        let units = driver.host(2).observations.remove("units").unwrap();
+        let details = driver.host(2).details.clone();
+        driver.restart(2);
+        driver.host(2).details = details;
+        driver.pass(12_000);
+        driver.host(2).observations.extend(returns.then_some(("units".to_owned(), units)));
+        driver.pass(60_000);
+        assert_eq!(counts(&driver)[0], expected, "{}", driver.history());
+    }
+}

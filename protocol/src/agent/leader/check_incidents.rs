@@ -75,6 +75,7 @@ pub(super) fn open_failing_checks(
             if context.ledger.incidents.can_open(peer, &trigger).is_ok()
                 && !context.awaits_backend(peer, &trigger, at)
                 && context.speaker_for(peer, &trigger, &speakers, at).is_none()
+                && !context.awaits_speaker(peer, &trigger, at)
                 && outage_of(check).is_none_or(|number| opening.insert(number))
             {
                 failing.push((peer, trigger));

@@ -34,6 +34,9 @@ const FROZEN_WITHIN: Duration = Duration::from_secs(20);
 /// The rest of an outage has this time to recover after one of its incidents is resolved.
 const FOLLOWS_WITHIN: Duration = Duration::from_secs(60);
 
+/// An agent runs each check within this time after its start.
+const REPORTED_WITHIN: Duration = Duration::from_secs(20);
+
 /// What an incident can do about its outage, the least first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Offer {
@@ -124,6 +127,17 @@ impl AgentContext {
                     < if has_restart { FROZEN_WITHIN } else { REPAIRED_WITHIN }
                 && !self.needs_no_approval(peer, check)
         })
+    }
+
+    /// After the start of an agent, its checks report one by one. The one with the incident of this outage may come later.
+    pub(crate) fn awaits_speaker(&self, peer: PeerId, trigger: &Trigger, at: Timestamp) -> bool {
+        let is_unreported = |it: &Incident| {
+            let check = it.trigger.check().filter(|check| check.item().is_some());
+            it.peer == peer && check.is_some_and(|check| self.view.check(peer, check).is_none())
+        };
+        at.since(trigger.since()) < REPORTED_WITHIN
+            && trigger.check().is_some_and(|check| self.outage_of(peer, check).is_some())
+            && self.ledger.open_incidents().any(is_unreported)
     }
 
     /// An alarm waits while another incident speaks for its outage. An all-clear waits for the end of the outage.
