@@ -79,7 +79,7 @@ impl AgentContext {
     /// What the next step would touch, if its name doesn't say that.
     pub(super) fn target_of_question(&self, incident: &Incident) -> Option<String> {
         let (step, details) = (incident.next_step()?, self.details_of(incident));
-        let text = if is_for_backend(step) {
+        let text = if is_for_backend(step) && !details.restart_of.is_empty() {
             format!(" The step is for {}.", details.restart_of)
         } else if moves_leftover(step) && !details.leftover.is_empty() {
             format!(" The step first moves {} aside.", details.leftover)

@@ -224,3 +224,13 @@ fn failed_repair_is_reported_although_the_runbook_notified_first() {
     let texts = read(&driver, CHECK);
     assert!(texts[1].contains("Tried: \"restart\" failed"), "{texts:?}");
 }
+
+#[test]
+fn equal_attempts_are_named_once() {
+    let mut driver = mesh(&format!("{}retries = 2\n", step("clean")));
+    driver.effects.insert("clean".to_owned(), Effect::Fails);
+    driver.fails(2);
+    driver.until("handed over", |driver| state(driver) == Some(IncidentState::HandedOver));
+    let text = read(&driver, CHECK).remove(0);
+    assert!(text.contains("Tried: \"clean\" failed (3 times)."), "{text}");
+}

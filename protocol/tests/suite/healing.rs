@@ -317,3 +317,28 @@ fn account_of_a_repair_names_the_service_and_only_the_steps_that_have_run() {
     let fits = told.iter().zip(beginnings).all(|(text, beginning)| text.starts_with(beginning));
     assert!(fits && told.len() == beginnings.len(), "{told:#?}");
 }
+
+#[test]
+fn message_gives_one_reason_for_doing_nothing() {
+    let documents = DOCUMENTS.replace(r#""heal"] }"#, r#""start", "app"] }"#);
+    let mut driver = Driver::newest(3, &format!("{documents}{}", notifier("ops", "")));
+    driver.effects.insert("heal".to_owned(), Effect::Declines);
+    driver.pass(15_000);
+    fail(&mut driver, 2).restart_of.clear();
+    driver.pass(120_000);
+    assert_eq!(driver.steps(), ["heal"]);
+    assert_last_says(&driver, "web-3. No restart is offered, because no service");
+}
+
+#[test]
+fn question_names_no_empty_target() {
+    let mut driver = mesh("", [Effect::Fails, Effect::Heals]);
+    // The message is sent again, and the backend is no suspect by then.
+    driver.channel = Err(());
+    fail(&mut driver, 2);
+    driver.until("the question", |it| !messages(it).is_empty());
+    fail(&mut driver, 2).restart_of.clear();
+    driver.pass(120_000);
+    let text = messages(&driver).into_iter().rfind(|it| it.news == Asked).unwrap().text;
+    assert!(text.contains("waits for approval") && !text.contains("The step is for"), "{text}");
+}

@@ -111,6 +111,15 @@ impl AgentContext {
         Some(format!("the incident of {name} has ended"))
     }
 
+    /// For a service that has begun to serve again while its message waited.
+    pub(super) fn failure_of_item(&self, incident: &Incident) -> Option<String> {
+        let Trigger::Check { check, verdict: Verdict::Fail, .. } = &incident.trigger else {
+            return None;
+        };
+        let (name, _) = check.item().and(self.service_of(incident))?;
+        Some(format!("{name} has failed"))
+    }
+
     /// An incident also ends if its job is paused, or its host is removed.
     pub(super) fn end_of_job_problem(&self, incident: &Incident) -> Option<String> {
         let (name, since) = (incident.trigger.job()?, incident.trigger.since());

@@ -40,6 +40,10 @@ impl Notification {
         if incident.asks_for_undo() {
             change.clone_into(&mut message.change);
         }
+        // Beside the question about another step, the offer of an undo would read like its effect.
+        let is_other_question =
+            !change.is_empty() && !message.asked_step.is_empty() && !incident.asks_for_undo();
+        let hint = if is_other_question { "" } else { hint };
         Message { hint: hint.to_owned(), ..message }.render(self, notifier);
     }
 

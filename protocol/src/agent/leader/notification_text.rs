@@ -89,9 +89,10 @@ impl AgentContext {
         facts.insert("why".to_owned(), format!("{}{}", problem.title(), problem.rest));
         let effect_of = |incident: &Incident| match notice.news {
             _ if explain::power::left_off(incident).is_some() => None,
-            NotificationKind::Called | NotificationKind::Asked => {
-                self.effect_of(incident).or_else(|| self.other_effect_of(incident, quotes))
-            }
+            NotificationKind::Called | NotificationKind::Asked => self
+                .effect_of(incident)
+                .or_else(|| self.other_effect_of(incident, quotes))
+                .or_else(|| self.failure_of_item(incident)),
             NotificationKind::Resolved | NotificationKind::Repaired => self
                 .recovery_of(incident)
                 .or_else(|| self.end_of_job_problem(incident))

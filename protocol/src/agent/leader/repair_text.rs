@@ -49,7 +49,8 @@ impl AgentContext {
         if incident.is_uncovered() {
             return self.why_not_repaired(incident);
         }
-        let tried = self.tried(incident, quotes);
+        let (mut tried, left_alone) = self.tried_and_reason(incident, quotes);
+        let mut has_reason = false;
         let next = if !self.persists(incident)
             && incident.is_in_rollout()
             && let Some(reason) = handed_over_because(incident)
@@ -82,15 +83,21 @@ impl AgentContext {
                         .to_owned()
                 }
                 None => match why_not_offered(incident).filter(|it| !tried.contains(*it)) {
-                    // People were told that the start is tried again.
-                    Some(why) if self.details_of(incident).has_failed_start => {
-                        format!(" No step is left. No restart is offered, because {why}.")
+                    Some(why) => {
+                        has_reason = true;
+                        // People were told that the start is tried again.
+                        let was_promised = self.details_of(incident).has_failed_start;
+                        let end = if was_promised { " No step is left." } else { "" };
+                        format!("{end} No restart is offered, because {why}.")
                     }
-                    Some(why) => format!(" No restart is offered, because {why}."),
                     None => " No step is left.".to_owned(),
                 },
             }
         };
+        // One reason for doing nothing is enough.
+        if !has_reason {
+            tried += &left_alone;
+        }
         let left =
             explain::still_in_effect(incident).map(|steps| format!(" Still in effect: {steps}."));
         let has_undo = incident.plan.iter().flat_map(|it| &it.steps).any(|step| step.is_undo());
@@ -127,6 +134,12 @@ impl AgentContext {
 
     /// The latest steps, and why each one did not solve the problem. Begins with a space.
     pub(super) fn tried(&self, incident: &Incident, quotes: bool) -> String {
+        let (tried, left_alone) = self.tried_and_reason(incident, quotes);
+        tried + &left_alone
+    }
+
+    /// The sentence about the latest steps, and the one about why the last has done nothing.
+    fn tried_and_reason(&self, incident: &Incident, quotes: bool) -> (String, String) {
         let cause = cause::of_failed_step(incident).map(|(_, cause)| cause);
         let name = |place: u32| incident.step(place).map_or("", |step| &step.name);
         let mut tried: Vec<String> = Vec::new();
@@ -150,20 +163,21 @@ impl AgentContext {
                 tried.push(format!("\"{}\" was skipped ({refusal})", name(*place)));
             }
         }
-        let latest = tried.split_off(tried.len().saturating_sub(RAN_MAX));
-        let tried = latest.join("; ");
+        let mut all = Vec::from_iter(tried.chunk_by(|a, b| a == b).map(|same| match same {
+            [first, _, ..] => format!("{first} ({} times)", same.len()),
+            _ => same.concat(),
+        }));
+        let latest = all.split_off(all.len().saturating_sub(RAN_MAX)).join("; ");
         let why = why_left_alone(incident).filter(|_| quotes);
         // The message has begun with the result of the check.
         let is_said = matches!(&incident.trigger, Trigger::Check { summary, .. } if why == Some(one_line(summary)));
-        match (latest.is_empty(), why.filter(|_| !is_said)) {
+        let left_alone = match (latest.is_empty(), why.filter(|_| !is_said)) {
             (true, None) if is_said => " Hearten has left it alone.".to_owned(),
-            (true, None) => String::new(),
+            (_, None) => String::new(),
             (true, Some(why)) => format!(" Hearten has left it alone, because {why}."),
-            (false, None) => format!(" Tried: {tried}."),
-            (false, Some(why)) => {
-                format!(" Tried: {tried}. Hearten has done no more, because {why}.")
-            }
-        }
+            (false, Some(why)) => format!(" Hearten has done no more, because {why}."),
+        };
+        (if latest.is_empty() { latest } else { format!(" Tried: {latest}.") }, left_alone)
     }
 
     /// The message begins with `cause`, so it is not repeated.
