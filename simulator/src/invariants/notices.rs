@@ -1,6 +1,6 @@
 //! Notifications are delivered at least once and rarely repeated. A notification that the log calls
 //! delivered has reached its channel. It is repeated only if a leader may have died in between. A
-//! person who was called is also notified when the incident ends.
+//! person who was called is also notified when the incident ends, or is called again about the same problem.
 
 use super::{AttemptKey, Observed};
 use crate::invariants::invariant::{AgentStep, Invariant};
@@ -9,6 +9,7 @@ use protocol::{
     ledger::{
         Ledger,
         incident::{Incident, Notice},
+        internal::later_failures,
     },
     record::DeliveryStatus,
 };
@@ -89,11 +90,22 @@ impl Invariant for Notices {
 fn waits_for_the_end(world: &dyn Observed, incident: &Incident, notice: &Notice) -> bool {
     let reached = |notice: &Notice| world.received().contains_key(&(incident.id, notice.number));
     let heard = |end: &Notice| end.news.is_end() && end.notifier == notice.notifier && reached(end);
+    // An all-clear would be false by now. The later call is owed its own end.
+    let is_overtaken = |end: &Notice| {
+        let calls = |later: &Incident| {
+            later.notices.iter().any(|it| {
+                it.news.is_call()
+                    && it.notifier == notice.notifier
+                    && world.received().contains_key(&(later.id, it.number))
+            })
+        };
+        end.notifier == notice.notifier && later_failures(world.truth(), incident, end).any(calls)
+    };
     incident.state.is_over()
         && notice.news.is_call()
         && reached(notice)
         && tells_of_ends(world.truth(), notice)
-        && !incident.notices.iter().any(heard)
+        && !incident.notices.iter().any(|it| heard(it) || is_overtaken(it))
 }
 
 fn tells_of_ends(ledger: &Ledger, notice: &Notice) -> bool {
