@@ -9,6 +9,8 @@ use std::time::Duration;
 
 const KEPT_FOR: Duration = Duration::from_hours(24).saturating_mul(EarlierOutages::KEPT_DAYS);
 const KEPT_MAX: usize = 99;
+/// A service that can't work often passes for a moment after its start.
+const RELAPSES_WITHIN: Duration = Duration::from_secs(20);
 
 /// Stored on the host as JSON, so a new field needs a default.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -27,6 +29,15 @@ impl Past {
         self.outages.push((began, now));
         self.outages.drain(..self.outages.len().saturating_sub(KEPT_MAX));
         self.cure = self.tried.take();
+    }
+
+    /// For a new failure. If a restart has only just ended the latest outage, that one goes on, and has no cure.
+    pub(crate) fn forget_false_end(&mut self, now: Timestamp) {
+        let is_recent = self.outages.last().is_some_and(|it| now.since(it.1) < RELAPSES_WITHIN);
+        if is_recent && self.cure != Some(Cure::Undo) {
+            self.outages.pop();
+            self.cure = None;
+        }
     }
 
     /// For a failure that was too short to count.

@@ -100,6 +100,7 @@ impl Check {
             latest.doubtful_since = None;
             latest.is_forgotten &= !fails;
             if fails && self.failed_at.is_none() {
+                self.past.forget_false_end(now.wall);
                 self.proven_at = self.proven_at.map(|at| at.min(evidence_until));
                 (self.failed_at, self.outage, self.cause) =
                     (Some(now.wall), None, Cause::default());

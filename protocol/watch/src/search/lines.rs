@@ -72,7 +72,7 @@ impl LogText {
     pub fn new_lines(&self, summary: &str, is_down: bool) -> (Vec<String>, Option<String>) {
         // systemd's lines are known by the name of the unit, which cleaning removes.
         let recent: Vec<&str> =
-            self.recent.lines().filter(|line| !cause::is_generic(line)).collect();
+            without_help(&self.recent).filter(|line| !cause::is_generic(line)).collect();
         let mut lines = log_lines::new_lines(&recent.join("\n"), &self.usual, summary);
         lines.retain(|line| is_down || cause::is_error(line));
         // The place of an error is often in the line before it.
@@ -88,5 +88,30 @@ impl LogText {
         own.drain(..if is_down { 0 } else { own.len().saturating_sub(1) });
         let quote = cause::excerpt(&own.join("\n"));
         (lines, quote)
+    }
+}
+
+/// Many programs print their help after an error. Its indented text has words such as "invalid" too.
+fn without_help(log: &str) -> impl Iterator<Item = &str> {
+    let mut has_help = false;
+    log.lines().filter(move |line| {
+        has_help |= line.get(..6).is_some_and(|it| it.eq_ignore_ascii_case("usage:"));
+        !(has_help && line.starts_with([' ', '\t']))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn help_after_an_error_is_not_quoted_but_other_indented_lines_are() {
+        let error = "Error: cannot import the application";
+        let detail = "    Requests for an invalid name are an error";
+        for (between, expected) in [("Usage:", error), ("Reasons:", detail.trim())] {
+            let recent = [error, between, detail].join("\n");
+            let (_, quote) = LogText { recent, usual: String::new() }.new_lines("", true);
+            assert!(quote.as_ref().is_some_and(|it| it.ends_with(expected)), "{quote:?}");
+        }
     }
 }

@@ -166,3 +166,17 @@ fn work_waits_until_the_probe_of_its_service_has_a_verdict() {
         assert!(!part(&host, WORK).unwrap().awaits_backend);
     }
 }
+
+#[test]
+fn short_run_after_a_start_is_no_cure() {
+    for (runs_for, count) in [(5, None), (60, Some(1))] {
+        let mut host = Host::new();
+        host.incident = Some(host.now.wall);
+        for (status, seconds) in [(Crashed, 1), (Serving, runs_for), (Looping, 0)] {
+            host.check(MAIL, status);
+            host.pass(seconds);
+        }
+        let earlier = host.watch.earlier_outages(&name(MAIL.0), host.now.wall);
+        assert_eq!(earlier.map(|it| it.count), count);
+    }
+}
