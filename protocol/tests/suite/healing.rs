@@ -342,3 +342,19 @@ fn question_names_no_empty_target() {
     let text = messages(&driver).into_iter().rfind(|it| it.news == Asked).unwrap().text;
     assert!(text.contains("waits for approval") && !text.contains("The step is for"), "{text}");
 }
+
+#[test]
+fn message_about_a_failed_undo_does_not_offer_it_again() {
+    let mut driver = mesh("", [Effect::Fails, Effect::Fails]);
+    edit(&mut driver, "typo");
+    driver.host(2).details.get_mut("shop").unwrap().restart_of.clear();
+    driver.pass(60_000);
+    let incident = messages(&driver).pop().unwrap().incident;
+    order(&mut driver, Action::Approve { incident });
+    driver.pass(60_000);
+    let (mut message, ledger) = (messages(&driver).pop().unwrap(), &driver.ledger);
+    let ops = ledger.documents().notifier_spec(&message.notifier).unwrap();
+    message.add_diagnosis(ops, &ledger.incidents()[&incident], ["typo", "An undo would", "3f"]);
+    let text = message.text;
+    assert!(text.contains("\"undo\" failed") && !text.contains("An undo would"), "{text}");
+}

@@ -211,3 +211,15 @@ fn question_about_a_restart_does_not_offer_an_undo() {
         assert_eq!(message.text.contains("An undo would"), can_undo, "{}", message.text);
     }
 }
+
+#[test]
+fn late_message_about_a_site_that_serves_again_does_not_name_its_check() {
+    let mut driver = mesh(DOCUMENTS, Effect::Fails);
+    driver.channel = Err(());
+    set(&mut driver, SITE, AnswersWrongly);
+    driver.until("the first try", |it| !messages(it).is_empty());
+    set(&mut driver, SITE, AnswersWrongly).status = Some(Starting);
+    driver.pass(120_000);
+    let last = messages(&driver).into_iter().rfind(|it| it.news.is_call()).unwrap();
+    assert_eq!(last.title, "shop has failed on web-2");
+}

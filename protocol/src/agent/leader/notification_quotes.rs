@@ -29,9 +29,9 @@ impl Notification {
         [cause, hint, change]: [&str; 3],
     ) {
         let Some(mut message) = Message::of(self) else { return };
+        let last_step = incident.last_attempt().and_then(|last| incident.step(last.step));
         if !cause.is_empty() {
             let quote = std::mem::replace(&mut message.cause, cause.to_owned());
-            let last_step = incident.last_attempt().and_then(|last| incident.step(last.step));
             // The steps of recipes quote the same log.
             if last_step.is_some_and(|step| step.is_undo() || !step.is_built_in_repair()) {
                 message.last_words = quote;
@@ -41,9 +41,9 @@ impl Notification {
             change.clone_into(&mut message.change);
         }
         // Beside the question about another step, the offer of an undo would read like its effect.
-        let is_other_question =
-            !change.is_empty() && !message.asked_step.is_empty() && !incident.asks_for_undo();
-        let hint = if is_other_question { "" } else { hint };
+        let is_past_undo = !incident.asks_for_undo()
+            && (!message.asked_step.is_empty() || last_step.is_some_and(|step| step.is_undo()));
+        let hint = if is_past_undo && !change.is_empty() { "" } else { hint };
         Message { hint: hint.to_owned(), ..message }.render(self, notifier);
     }
 
