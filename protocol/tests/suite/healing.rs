@@ -358,3 +358,15 @@ fn message_about_a_failed_undo_does_not_offer_it_again() {
     let text = message.text;
     assert!(text.contains("\"undo\" failed") && !text.contains("An undo would"), "{text}");
 }
+
+#[test]
+fn reason_against_an_approved_undo_stays_beside_that_against_a_restart() {
+    let mut driver = mesh("", [Effect::Fails, Effect::Declines]);
+    edit(&mut driver, "typo");
+    driver.host(2).details.get_mut("shop").unwrap().restart_of.clear();
+    driver.pass(60_000);
+    let incident = messages(&driver).pop().unwrap().incident;
+    order(&mut driver, Action::Approve { incident });
+    driver.pass(60_000);
+    assert_last_says(&driver, "because a person has to renew it. No restart is offered");
+}

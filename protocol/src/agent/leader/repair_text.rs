@@ -3,7 +3,10 @@
 use super::{notification_facts::RAN_MAX, notification_text::one_line};
 use crate::{
     agent::context::AgentContext,
-    document::internal::{heals_unasked, is_for_backend},
+    document::{
+        Step,
+        internal::{heals_unasked, is_for_backend},
+    },
     explain::{self, cause},
     ledger::{
         incident::{Fact, Incident},
@@ -94,8 +97,10 @@ impl AgentContext {
                 },
             }
         };
-        // One reason for doing nothing is enough.
-        if !has_reason {
+        // One reason against a restart is enough. That against an undo, or a step of the user, is another matter.
+        let is_about_restart = last_declined(incident)
+            .is_some_and(|(step, _)| step.is_built_in_repair() && !step.is_undo());
+        if !(has_reason && is_about_restart) {
             tried += &left_alone;
         }
         let left =
@@ -168,7 +173,7 @@ impl AgentContext {
             _ => same.concat(),
         }));
         let latest = all.split_off(all.len().saturating_sub(RAN_MAX)).join("; ");
-        let why = why_left_alone(incident).filter(|_| quotes);
+        let why = last_declined(incident).map(|(_, why)| why).filter(|_| quotes);
         // The message has begun with the result of the check.
         let is_said = matches!(&incident.trigger, Trigger::Check { summary, .. } if why == Some(one_line(summary)));
         let left_alone = match (latest.is_empty(), why.filter(|_| !is_said)) {
@@ -216,15 +221,16 @@ impl AgentContext {
     }
 }
 
-/// The reason of the last step that has looked at the service, and has done nothing.
-fn why_left_alone(incident: &Incident) -> Option<String> {
+/// The last step that has looked at the service and has done nothing, with its reason.
+fn last_declined(incident: &Incident) -> Option<(&Step, String)> {
     let acts = incident.attempts.iter().rev().filter(|it| it.part == Part::Act);
     // Why a start would not help says nothing about the undo.
     let mut own = acts.filter(|it| {
         !incident.asks_for_undo() || incident.step(it.step).is_some_and(|step| step.is_undo())
     });
     own.find_map(|it| {
-        cause::why_declined(&cause::redacted(incident, &it.report.as_ref()?.output)).map(one_line)
+        let output = cause::redacted(incident, &it.report.as_ref()?.output);
+        incident.step(it.step).zip(cause::why_declined(&output).map(one_line))
     })
 }
 
