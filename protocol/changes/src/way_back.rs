@@ -165,7 +165,7 @@ impl fmt::Display for WayBack {
 }
 
 impl Objection {
-    /// What a person can do instead.
+    /// The next step for a person.
     fn advice(&self, path: &str) -> Option<String> {
         // People paste the command into a shell of root, and a visitor may have chosen the name of the file.
         let is_plain = path.starts_with('/')

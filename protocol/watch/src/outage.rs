@@ -105,7 +105,7 @@ pub(crate) fn assign(results: &mut Results, name: &Name, count: &mut u64) {
 
 /// The checks that may still find the cause of this failure, each with whether it should run now.
 ///
-/// These are the checks of its backends. For `work`, they include the probes of its own service, which may run rarely.
+/// These are the checks of its backends. A `work` check also awaits the probes of the same service.
 pub(crate) fn awaited<'a>(
     results: &'a Results,
     own: &Check,
