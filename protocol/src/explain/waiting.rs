@@ -139,6 +139,12 @@ pub fn waiting(
             "no-notifier",
             "no runbook covers this problem, and there is no notifier to report it".to_owned(),
         ),
+        // An approval is bound to a question in the log, so none can be given before it.
+        Some(Refusal::AwaitingApproval { step, .. })
+            if incident.asked.is_none_or(|asked| asked.step != step) =>
+        {
+            event("leader", "the next step needs an approval, but no one is asked yet".to_owned())
+        }
         Some(refusal @ Refusal::Paused { until, .. }) if until <= at => Some(Waiting {
             code: refusal.word(),
             text: "the pause has ended, and its services get a moment to start".to_owned(),

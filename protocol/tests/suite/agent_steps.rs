@@ -1,7 +1,7 @@
 //! Options of a step: retries, verification, undo, approval and sequences.
 
 use crate::common::{
-    CALL, WEB,
+    CALL, Mesh, WEB,
     driver::{Driver, Effect},
 };
 use protocol::{
@@ -469,4 +469,18 @@ fn approval_request_survives_a_brief_silence_of_the_host() {
     let waits = explain::waiting(&driver.ledger, driver.incident(), Some(crate::common::id(1)), at);
     let text = waits.expect("waits").text;
     assert!(text.contains("waits for approval until"), "{text}");
+}
+
+#[test]
+fn incident_waits_for_approval_only_once_it_can_be_given() {
+    let mut mesh = Mesh::newest(3, &documents("", &step("restart", "approve = true")));
+    let incident = mesh.open(2);
+    let code = |mesh: &Mesh| {
+        let (leader, at) = (Some(crate::common::id(1)), crate::common::at(mesh.now));
+        explain::waiting(&mesh.ledger, mesh.incident(incident), leader, at).expect("waits").code
+    };
+    assert_eq!(code(&mesh), "leader");
+    let refusal = mesh.assign_refused(incident, 2);
+    mesh.done(1, Record::Held { incident, refusal });
+    assert_eq!(code(&mesh), "awaiting-approval");
 }
