@@ -1,6 +1,6 @@
 //! Asks the affected host for the cause of an incident. Only redacted texts leave that host.
 
-use super::failures;
+use super::{failures, state::Known};
 use crate::{cluster::peer_client, context::Daemon};
 use node_api::{
     Failure,
@@ -21,10 +21,14 @@ use protocol::{
 use protocol_watch::internal::RestartFindings;
 use std::time::{Duration, Instant};
 
-const ANSWER_WITHIN: Duration = Duration::from_secs(10);
+/// An overloaded host then answers with what its check has found.
+const INVESTIGATE_WITHIN: Duration = Duration::from_secs(9);
 
 /// A disk that hangs must not keep the cause from people.
 const SAVE_WITHIN: Duration = Duration::from_secs(2);
+
+/// The leader sends a message again after 30 seconds, and the notifier needs its share of that.
+const ANSWER_WITHIN: Duration = Duration::from_secs(13);
 
 /// An open page asks every few seconds.
 const FRESH_FOR: Duration = Duration::from_secs(20);
@@ -42,11 +46,7 @@ pub(crate) async fn of_incident(daemon: &Daemon, id: IncidentId) -> Result<Diagn
         return Ok(Diagnosis::default());
     }
     if incident.peer == daemon.me {
-        let answer = tokio::time::timeout(ANSWER_WITHIN, Box::pin(own(daemon, id))).await;
-        return answer
-            .map_err(|elapsed| elapsed.to_string())
-            .flatten()
-            .map_err(Failure::unavailable);
+        return Box::pin(own(daemon, id)).await.map_err(Failure::unavailable);
     }
     ask(daemon, incident.peer, DiagnoseRequest { incident: id.0, client: None }, ANSWER_WITHIN)
         .await
@@ -88,8 +88,31 @@ fn with_texts(diagnosis: Diagnosis, map: impl Fn(String) -> String) -> Diagnosis
 
 /// For an incident that is over, it returns what people were told last.
 pub(crate) async fn own(daemon: &Daemon, id: IncidentId) -> Result<Diagnosis, String> {
-    let Explanation { diagnosis, edit, .. } = explanation(daemon, id).await?;
+    let at_hand = failing(daemon, id)
+        .and_then(|(incident, _)| Some((latest_findings(daemon, &incident)?.found, incident)));
+    let found = tokio::time::timeout(INVESTIGATE_WITHIN, Box::pin(explanation(daemon, id))).await;
+    let Explanation { diagnosis, edit, .. } = match found {
+        Ok(found) => found?,
+        Err(_late) => without_investigation(daemon, id, at_hand).await?,
+    };
     Ok(Diagnosis { edit, ..diagnosis }.limited_to(daemon.agent().ledger().format()))
+}
+
+/// Without its change, the question about an undo can't be answered. An outdated offer does no harm, because an undo
+/// first verifies that nothing has changed again.
+async fn without_investigation(
+    daemon: &Daemon,
+    id: IncidentId,
+    at_hand: Option<(Explanation, Incident)>,
+) -> Result<Explanation, String> {
+    tracing::info!(incident = %id, "the investigation takes too long; using earlier findings");
+    match (daemon.host.changes.explanation(id), at_hand) {
+        (Some(told), Some((found, _))) if !told.undo.is_empty() || found.undo.is_empty() => {
+            Ok(told)
+        }
+        (_, Some((found, incident))) => remember(daemon, &incident, found).await,
+        (told, None) => told.ok_or_else(|| "the investigation takes too long".to_owned()),
+    }
 }
 
 async fn explanation(daemon: &Daemon, id: IncidentId) -> Result<Explanation, String> {
@@ -118,14 +141,23 @@ async fn explanation(daemon: &Daemon, id: IncidentId) -> Result<Explanation, Str
     Box::pin(super::healthy_peer::add_comparison(daemon, incident.trigger.check(), &mut found))
         .await;
     investigated.insert(id, Instant::now());
-    let mask = crate::outgoing::with_patterns_of(&incident, daemon.host.secrets.mask())?;
-    let diagnosis = with_texts(found.diagnosis, |text| in_order(&printable(&mask.redact(&text))));
+    let Diagnosis { cause, change, .. } = &found.diagnosis;
     // The lines of a log that explain a long outage may be gone by now.
-    if let Some(known) =
-        known.filter(|_| !has_offer && diagnosis.cause.is_empty() && diagnosis.change.is_empty())
-    {
-        return Ok(known);
+    match known.filter(|_| !has_offer && cause.is_empty() && change.is_empty()) {
+        Some(known) => Ok(known),
+        None => remember(daemon, &incident, found).await,
     }
+}
+
+/// Redacts the findings, and keeps them as what people were told.
+async fn remember(
+    daemon: &Daemon,
+    incident: &Incident,
+    found: Explanation,
+) -> Result<Explanation, String> {
+    let (id, changes) = (incident.id, &daemon.host.changes);
+    let mask = crate::outgoing::with_patterns_of(incident, daemon.host.secrets.mask())?;
+    let diagnosis = with_texts(found.diagnosis, |text| in_order(&printable(&mask.redact(&text))));
     let found = Explanation { diagnosis, ..found };
     changes.remember(id, &found);
     let saved =
@@ -184,9 +216,13 @@ fn symptom_of(daemon: &Daemon, name: &Name) -> Option<node_host::changes::Sympto
     failures::symptom(&check, &agent.view().details(daemon.me, name), &state.summary)
 }
 
+fn latest_findings(daemon: &Daemon, incident: &Incident) -> Option<Known> {
+    daemon.checks.investigated.checks.lock().get(incident.trigger.check()?).cloned()
+}
+
 /// The findings of the latest run of the check, unless a disk still has to be searched.
 fn of_check(daemon: &Daemon, incident: &Incident) -> Option<Explanation> {
-    let known = daemon.checks.investigated.checks.lock().get(incident.trigger.check()?).cloned()?;
+    let known = latest_findings(daemon, incident)?;
     let is_complete = !matches!(known.found.shared_cause, Some(SharedCause::Disk(_)));
     (is_complete && known.found_at.elapsed() < FRESH_FOR).then_some(known.found)
 }

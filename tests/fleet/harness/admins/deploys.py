@@ -278,7 +278,7 @@ def deploy_of_a_web_root(scene, host):
     return goes_back(scene, host, "release 1 → 2", "/var/www/store/current|/var/lib/php/.*")
 
 
-def broken_image(scene, host, password, broken="left_pad"):
+def broken_image(scene, host, password, broken="left_pad", before="true"):
     put(host, "/etc/docker/daemon.json", '{"bridge": "none", "iptables": false, "ip-forward": false}')
     put(host, "/srv/store/compose.yaml", "services:", " web: {image: 'web:1', command: /busybox sh /start, network_mode: host, restart: always,",
         "  healthcheck: {test: [CMD, /busybox, wget, -qO-, 127.0.0.1], interval: 5s, retries: 2}}",
@@ -289,7 +289,7 @@ def broken_image(scene, host, password, broken="left_pad"):
         host.run(f"cat >/tmp/image/start; tar -C /tmp/image -c . | docker import - web:{version}", input=script)
     host.run("cd /srv/store; docker compose up -d")
     protect(scene, host, "store-web-1")
-    host.run("cd /srv/store; sed -i 2s/web:1/web:2/ compose.yaml; docker compose up -d -t 1")
+    host.run(f"{before}; cd /srv/store; sed -i 2s/web:1/web:2/ compose.yaml; docker compose up -d -t 1")
 
 
 def image_with_another_password(scene, host):
@@ -308,6 +308,23 @@ def deploy_by_image(scene, host):
     host.run("cd /srv/store; sed -i s/web:2/web:1/ compose.yaml; docker compose up -d -t 1")
     wait_until(host, VISIT)
     return message
+
+
+def image_on_a_busy_engine(scene, host):
+    """The engine is too slow for an investigation. The cause must still name the change, and its approval must work."""
+    broken_image(scene, host, "fig-tree", before="hearten notifier remove ntfy")
+    if not happens(lambda: "awaiting-approval" in host.run("hearten incident list --json")):
+        raise Missed(f"no question: {host.run('hearten incident list')}")
+    incident = re.search(r"INC-\d+", host.run("hearten incident list"))[0]
+    # Without a notifier, the first look is the first diagnosis. The second one finds the offer of the first.
+    looks = host.run(f"""pkill -STOP -x dockerd; hearten incident explain {incident}; hearten incident explain {incident}
+        pkill -CONT -x dockerd""")
+    offers = re.findall(r"To undo it: (.*)", looks)
+    if len(offers) != 2 or offers[0] != offers[1]:
+        raise Missed(f"not the same offer twice: {looks}")
+    host.run(offers[0])
+    wait_until(host, VISIT)
+    return looks
 
 
 def deploy_of_a_program(scene, host):
