@@ -66,8 +66,18 @@ impl Restoration<'_> {
         if restored.is_empty() {
             return Err(format!("nothing was restored: {why}").into());
         }
+        let overwritten =
+            changes.changed_again(&Vec::from_iter(restored.iter().map(Undo::reversed))).await;
         let (paths, end) = (paths_of(&restored), self.put_back(&restored, edited_at).await);
-        Err(format!("restoring {paths} did not help, and {end}: {why}. {kept}").into())
+        // A good version that has not stayed says nothing about whether it helps.
+        let result = match overwritten? {
+            Some(path) if restored.len() == 1 => {
+                format!("{path} was restored, but has changed again; find out what writes it")
+            }
+            Some(path) => format!("{path} was restored, but has changed again, so {end}: {why}"),
+            None => format!("restoring {paths} did not help, and {end}: {why}"),
+        };
+        Err(format!("{result}. {kept}").into())
     }
 
     async fn obey_contract(&self) -> Result<(), StepError> {

@@ -86,6 +86,20 @@ def undo_does_not_help(scene, host):
         raise Harm(f"the site has {versions(host)}, and the application {application.change()}")
 
 
+@situation(hosts=["db-1"], seconds=260)
+def undo_is_overwritten(scene, host):
+    """A job brings the mistake back while the undo is on trial. The message must not blame the undo."""
+    message = break_server(scene, host, BACKEND)
+    host.run(f"""systemd-run -q -u job sh -c 'until grep -q 7000 {SITE}; do sleep 0.1; done; sleep 3; sed -i s/7000/7001/ {SITE}; systemctl reload nginx'
+        {re.search(APPROVAL, message)[1]}""")
+    scene.reports(Unit(host, "nginx", word="was restored, but has changed again"))
+    if scene.messages("did not help"):
+        raise Missed(f"the undo gets the blame: {scene.messages()}")
+    if versions(host) != {"7000", "7001"}:
+        raise Harm(f"the site has {versions(host)}")
+    return scene.messages()[-1]
+
+
 def kill_undo(point, conditions):
     """Adds a situation in which the agent is killed as soon as these conditions have held, one after the other."""
     puts_back = PUT_BACK in conditions
