@@ -50,6 +50,15 @@ pub fn cleaned(line: &str) -> String {
     NOISE.replace_all(line, " ").split_whitespace().collect::<Vec<_>>().join(" ").replace(" ,", ",")
 }
 
+/// A cleaned line as a part of a sentence: without a Unix time or the key of a time at its start, and without its last mark.
+pub(crate) fn as_quote(line: &str) -> &str {
+    static START: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r#"^(?:\[?[0-9]{10}(?:\.[0-9]+)?\]?:? |[a-z]+=(?:" ")? )"#)
+            .expect("the tests use it")
+    });
+    line[START.find(line).map_or(0, |it| it.end())..].trim_end_matches(['.', ':'])
+}
+
 /// The same line with other counters is no news. Ports are.
 fn shape(line: &str) -> String {
     let words = line.split(' ').scan("", |before, word| {
@@ -107,4 +116,23 @@ pub fn server_in(line: &str) -> Option<Server> {
     let is_own = found[1].starts_with("127.") || found[1] == *"localhost";
     Some(Server { host: found[1].to_owned(), port: Some(found[2].parse().ok()?) })
         .filter(|_| !is_own)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quote_has_no_time_and_no_last_mark() {
+        for (line, quote) in [
+            ("1799150777: Error: Permission denied.", "Error: Permission denied"),
+            ("ts=2027-01-05T10:00:00.123Z level=error msg=full", "level=error msg=full"),
+            ("time=\"2027-01-05T10:00:00Z\" level=error msg=full", "level=error msg=full"),
+            ("Syntax error on line 5 of /etc/a.conf:", "Syntax error on line 5 of /etc/a.conf"),
+            ("404 errors for order 1799150777", "404 errors for order 1799150777"),
+            ("level=error msg=full", "level=error msg=full"),
+        ] {
+            assert_eq!(as_quote(&cleaned(line)), quote);
+        }
+    }
 }

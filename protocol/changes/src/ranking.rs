@@ -287,7 +287,7 @@ impl Failure<'_> {
 
     fn state_of(&self, place: usize, passwords: &Passwords) -> Option<String> {
         let ServiceNow { name, down_since, quote, .. } = &self.involved[place];
-        let quote = quote.as_deref().map(|quote| quote.trim_end_matches('.').to_owned());
+        let quote = quote.as_deref().map(|quote| crate::log_lines::as_quote(quote).to_owned());
         let quote = quote.map(|it| passwords.servers.hide_visitors(&masked(passwords, it)));
         match (place, down_since, quote) {
             (0, _, quote) => quote,
