@@ -84,7 +84,7 @@ fn person_is_only_asked_about_an_undo_if_the_host_has_one() {
         ("shop", true, "Step \"undo\" waits for approval"),
         ("shop", false, "Step \"anyway\" waits for approval"),
         ("site", true, "Step \"undo\" waits for approval"),
-        ("site", false, "It still works on web-1, web-3. (INC-"),
+        ("site", false, "It still works on web-1, web-3. For its state and its log"),
     ] {
         let mut driver = mesh();
         fails(&mut driver, check, can_undo, None);

@@ -340,3 +340,48 @@ fn end_of_an_incident_does_not_claim_that_a_removed_job_works() {
     let titles = Vec::from_iter(messages(&driver).into_iter().map(|it| it.title));
     assert_eq!(titles, ["job \"backup\" did not check in", "job \"backup\" is no longer watched"]);
 }
+
+#[test]
+fn message_without_another_next_step_says_where_to_look() {
+    let (link, look) =
+        ("[mesh]\nweb_url = 'https://ops.example'\n", "`hearten status shop.service`");
+    for (more, hint, has_look) in
+        [("", "", true), ("", "run `hearten undo`", false), (link, "", false)]
+    {
+        let mut driver = mesh(&format!("{more}{WEB}"));
+        shop_is(&mut driver, ServiceStatus::AnswersWrongly);
+        let mut message = messages(&driver).remove(0);
+        let notifier = driver.ledger.documents().notifiers().next().expect("it was applied");
+        message.add_diagnosis(notifier, driver.incident(), ["bad port", hint, ""]);
+        assert_eq!(message.text.contains(look), has_look, "{}", message.text);
+    }
+}
+
+#[test]
+fn check_without_a_status_says_that_its_service_works_only_if_another_one_sees_it_serve() {
+    for (is_absent, of_unit, works) in [
+        (false, Some(ServiceStatus::Serving), true),
+        (true, Some(ServiceStatus::Serving), false),
+        (false, None, false),
+    ] {
+        let mut driver = mesh(&format!("{WEB}{UNIT}"));
+        let details = |status, is_absent| CheckDetails {
+            status,
+            is_absent,
+            service: "shop.service".to_owned(),
+            ..Default::default()
+        };
+        driver.host(2).details.insert("unit".to_owned(), details(of_unit, false));
+        for (verdict, own) in [
+            (Verdict::Fail, details(Some(ServiceStatus::AnswersWrongly), false)),
+            (Verdict::Pass, details(None, is_absent)),
+        ] {
+            driver.host(2).details.insert("web".to_owned(), own);
+            driver.host(2).findings.insert("web".to_owned(), verdict);
+            driver.pass(30_000);
+        }
+        let over = messages(&driver).remove(1).text;
+        assert_eq!(over.starts_with("shop.service works again"), works, "{over}");
+        assert!(over.contains("s from when it was noticed."), "{over}");
+    }
+}

@@ -5,7 +5,7 @@ use crate::{
     agent::context::AgentContext,
     document::spec::ProbeSpec,
     explain::{cause, subject_of},
-    internal::ServiceStatus,
+    internal::{CheckDetails, ServiceStatus},
     ledger::{incident::Incident, jobs::TroubleKind, shared_check::spec_of_others},
     record::Trigger,
     types::verdict::Verdict,
@@ -136,6 +136,15 @@ impl AgentContext {
         Some(format!("job \"{name}\" {state}"))
     }
 
+    /// The command that shows the state and the log of the service.
+    pub(super) fn command_to_look(&self, incident: &Incident) -> Option<String> {
+        // The name comes from the host, and people paste the command.
+        let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.@:/".contains(c);
+        let (name, _) = self.service_of(incident)?;
+        (name.chars().all(is_plain) && !name.starts_with('-'))
+            .then(|| format!("hearten status {name}"))
+    }
+
     /// Whether the result of its check says no more than the effect.
     pub(super) fn is_simply_down(&self, incident: &Incident) -> bool {
         let status = self.details_of(incident).status;
@@ -145,18 +154,23 @@ impl AgentContext {
     /// `None` unless it serves now. A service only "works" if all its checks pass.
     pub(super) fn recovery_of(&self, incident: &Incident) -> Option<String> {
         let ((name, is_site), details) = (self.service_of(incident)?, self.details_of(incident));
-        let mut own = self.view.all_details(incident.peer).filter(|(check, it)| {
+        let own = Vec::from_iter(self.view.all_details(incident.peer).filter(|(check, it)| {
             if is_site {
                 Some(*check) == incident.trigger.check()
             } else {
                 it.service == details.service
             }
-        });
-        let serves = details.status == Some(ServiceStatus::Serving) && !details.is_absent;
-        let all_pass = own.all(|(check, _)| {
+        }));
+        let serves = |it: &CheckDetails| it.status == Some(ServiceStatus::Serving) && !it.is_absent;
+        let all_pass = own.iter().all(|(check, _)| {
             self.view.check(incident.peer, check).is_none_or(|it| it.verdict == Verdict::Pass)
         });
-        let verb = if all_pass { "works" } else { "runs" };
-        (serves && (all_pass || !is_site)).then(|| format!("{name} {verb} again"))
+        // A `work` check that passes leaves the status to the check of its unit or container.
+        let works = all_pass && !details.is_absent && own.iter().any(|(_, it)| serves(it));
+        if works && (serves(&details) || details.status.is_none()) {
+            Some(format!("{name} works again"))
+        } else {
+            (serves(&details) && !is_site).then(|| format!("{name} runs again"))
+        }
     }
 }

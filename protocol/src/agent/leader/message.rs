@@ -47,12 +47,14 @@ pub(super) struct Message {
     pub(super) shared_change: String,
     pub(super) shared_question: String,
     pub(super) other_questions: String,
+    /// A command that shows more. It is left out if the message has another command, or a link.
+    pub(super) look: String,
     pub(super) closing: String,
     pub(super) link: String,
 }
 
 impl Message {
-    fn parts(&mut self) -> [(&'static str, &mut String); 15] {
+    fn parts(&mut self) -> [(&'static str, &mut String); 16] {
         [
             (USUAL_TITLE, &mut self.title),
             (CAUSE, &mut self.cause),
@@ -67,6 +69,7 @@ impl Message {
             (SHARED_CHANGE, &mut self.shared_change),
             ("message shared question", &mut self.shared_question),
             ("message other questions", &mut self.other_questions),
+            ("message look", &mut self.look),
             ("message closing", &mut self.closing),
             ("link", &mut self.link),
         ]
@@ -134,8 +137,11 @@ impl Message {
         );
         let question = framed(" Step \"", &self.asked_step, &answers);
         let link = framed(" ", &self.link, "");
+        let has_command = [&hint, attempts].iter().any(|it| it.contains('`'));
+        let look = if has_command || !link.is_empty() { "" } else { &self.look };
+        let look = framed(" For its state and its log, run `", look, "`.");
         format!(
-            "{title}{cause}{details}{hint}{reach}{last_words}{attempts}{question}{others}{closing}{link}"
+            "{title}{cause}{details}{hint}{reach}{last_words}{attempts}{question}{others}{look}{closing}{link}"
         )
     }
 }

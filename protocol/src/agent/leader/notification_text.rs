@@ -216,6 +216,7 @@ impl AgentContext {
             NotificationKind::Called => {
                 (parts.reach, parts.attempts) =
                     (self.reach_of(incident), self.state_of_repair(incident, quotes, at));
+                parts.look = self.command_to_look(incident).unwrap_or_default();
                 let earlier = self.earlier_outages_of(incident);
                 parts.closing = format!("{earlier}{} ({id})", called_before(incident, notice));
                 Words { who, what, rest: format!("{details}.") }
@@ -247,7 +248,7 @@ impl AgentContext {
                 }
                 let rest = format!(
                     ": {reason}. Neighbors repair silent hosts again{} ({id})",
-                    lasted(incident)
+                    self.lasted(incident)
                 );
                 Words { who, what: "the outage no longer spreads".to_owned(), rest }
             }
@@ -256,7 +257,7 @@ impl AgentContext {
                 what: ended_because(incident),
                 rest: format!(
                     "{}{}{} ({id})",
-                    lasted(incident),
+                    self.lasted(incident),
                     self.approval_use_of(incident, at),
                     self.holds_of(incident)
                 ),
@@ -365,19 +366,21 @@ impl AgentContext {
         });
         hosts.collect::<Vec<_>>().join(", ")
     }
-}
 
-/// Ends a sentence, and adds one with the duration of the problem.
-fn lasted(incident: &Incident) -> String {
-    let is_problem = !matches!(incident.trigger, Trigger::Operator { .. });
-    // The log learns late of a repair without a quorum.
-    let is_merged = incident.timeline.iter().any(|line| line.fact == Fact::Merged);
-    let repaired_at = incident.attempts.last().and_then(|last| last.ended_at).filter(|_| is_merged);
-    match repaired_at.or(incident.closed_at).filter(|_| is_problem) {
-        Some(end) => {
-            format!(". The incident lasted {}.", whole_seconds(end.since(incident.trigger.since())))
-        }
-        None => String::new(),
+    /// Ends a sentence, and adds one with the duration of the problem.
+    fn lasted(&self, incident: &Incident) -> String {
+        let is_problem = !matches!(incident.trigger, Trigger::Operator { .. });
+        // The log learns late of a repair without a quorum.
+        let is_merged = incident.timeline.iter().any(|line| line.fact == Fact::Merged);
+        let repaired_at =
+            incident.attempts.last().and_then(|last| last.ended_at).filter(|_| is_merged);
+        let Some(end) = repaired_at.or(incident.closed_at).filter(|_| is_problem) else {
+            return String::new();
+        };
+        let span = whole_seconds(end.since(incident.trigger.since()));
+        // A service with few clients can fail for minutes before that is certain.
+        let from = self.service_of(incident).map_or("", |_| " from when it was noticed");
+        format!(". The incident lasted {span}{from}.")
     }
 }
 
