@@ -18,9 +18,12 @@ impl Urgency {
         let is = |severity: Severity| {
             message.facts.get("severity").is_some_and(|word| word == severity.as_str())
         };
-        if message.incident.0 == 0 && !message.news.is_call() && is(Severity::Info) {
+        let is_note = message.incident.0 == 0 && !message.news.is_call();
+        // Other notes are warnings too, but they report what was done.
+        let is_risk = is_note && message.facts.get("check").is_some_and(|about| about == "risk");
+        if is_note && is(Severity::Info) {
             Self::Lowest
-        } else if !message.news.is_call() {
+        } else if !message.news.is_call() && !is_risk {
             Self::None
         } else if is(Severity::Warning) {
             Self::Warning
@@ -42,6 +45,31 @@ impl Urgency {
             (Self::Info, 4) => 2,
             (Self::Lowest, _) => 1,
             _ => priority,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::notifiers::test_message;
+    use protocol::{ledger::incident::NotificationKind, types::id::Name};
+
+    #[test]
+    fn only_a_near_risk_makes_a_sound_without_an_incident() {
+        for (incident, about, severity, expected) in [
+            (0, "risk", "warning", Urgency::Warning),
+            (0, "risk", "info", Urgency::Lowest),
+            (0, "letter", "info", Urgency::Lowest),
+            (0, "undo", "warning", Urgency::None),
+            (7, "risk", "warning", Urgency::None),
+        ] {
+            let name = Name::parse("ops").unwrap();
+            let mut message = test_message(name.clone(), name, "web-1", 7);
+            (message.incident.0, message.news) = (incident, NotificationKind::Recurring);
+            let facts = [("check", about), ("severity", severity)];
+            message.facts.extend(facts.map(|(key, value)| (key.to_owned(), value.to_owned())));
+            assert_eq!(Urgency::of(&message), expected, "{about} {severity}");
         }
     }
 }
