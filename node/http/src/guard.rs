@@ -1,9 +1,10 @@
 //! Looks up each request in the table of calls before its handler runs.
 
 use crate::{
-    client::Caller,
+    client::{Caller, Sender},
     error::ApiError,
     integrations::healthchecks::format::{self as ping, Whose},
+    lease::while_allowed,
     state::Shared,
 };
 use axum::{
@@ -26,7 +27,9 @@ pub(super) async fn check(
     next: Next,
 ) -> Response {
     let name = name_in_table(route.as_str(), &request);
-    let mut allowed = authorize(&shared, &name, &caller);
+    let mut allowed = authorize(&shared, &name, &caller).and_then(|counted| {
+        counted.map_or(Ok(()), |sender| shared.authenticator.count_request(sender))
+    });
     if allowed.is_ok() && !works_with_slice(&name) {
         allowed = shared
             .backend
@@ -34,8 +37,16 @@ pub(super) async fn check(
             .await
             .map_err(|failure| ApiError::new(StatusCode::SERVICE_UNAVAILABLE, failure.message));
     }
-    let response = match allowed {
-        Ok(()) => next.run(request).await,
+    let again = {
+        let (shared, name, caller) = (Arc::clone(&shared), name.clone(), caller.clone());
+        move || authorize(&shared, &name, &caller).map(drop)
+    };
+    let answered = match allowed {
+        Ok(()) => while_allowed(again, next.run(request)).await,
+        Err(error) => Err(error),
+    };
+    let response = match answered {
+        Ok(response) => response,
         Err(error) if wants_page(&caller.headers) => error_page(&error, &caller.headers),
         Err(error) => error.into_response(),
     };
@@ -73,18 +84,20 @@ pub(crate) fn name_in_table(route: &str, request: &Request) -> String {
     }
 }
 
-fn authorize(shared: &Shared, name: &str, caller: &Caller) -> Result<(), ApiError> {
+/// Returns the client for the rate limit, unless the handler applies that.
+fn authorize(shared: &Shared, name: &str, caller: &Caller) -> Result<Option<Sender>, ApiError> {
     let authenticator = &shared.authenticator;
     authenticator.check_host(caller)?;
     match table::of(Interface::Http).find(|call| call.name == name).map(|call| call.who) {
-        Some(Who::Anyone) => Ok(()),
+        Some(Who::Anyone) => Ok(None),
         // Only the handler knows where the request has its secret or its token.
-        Some(Who::SecretHolder | Who::SenderWithKey) => Ok(()),
-        Some(Who::Sender) => authenticator.may_send(caller),
-        Some(Who::Silencer) => authenticator.open_to_silencer(caller).map(drop),
-        Some(Who::Reader) => authenticator.open_to_reader(caller),
+        Some(Who::SecretHolder | Who::SenderWithKey) => Ok(None),
+        Some(Who::Sender) => authenticator.may_send(caller).map(|()| None),
+        Some(Who::Silencer) => authenticator.may_silence(caller).map(Some),
+        Some(Who::Reader) => authenticator.may_read(caller).map(Some),
         Some(Who::ScriptReader) => {
-            authenticator.open_to_reader(caller).and(authenticator.may_see_scripts(caller))
+            let sender = authenticator.may_read(caller)?;
+            authenticator.may_see_scripts(caller).map(|()| Some(sender))
         }
         Some(
             Who::Owner

@@ -6,7 +6,7 @@
 //!
 //! - [`backend`] is all that the server knows of the running agent.
 //! - `guard` enforces the table of calls, and `local_user` finds the user of a connection.
-//! - `auth` checks tokens, and `request` reads and authorizes a request.
+//! - `auth` checks tokens, and `request` reads and authorizes a request. `lease` ends a long one with its token.
 //! - `commit_batcher` commits the events of many requests in one log entry.
 
 pub(crate) mod alert_quota;
@@ -22,6 +22,7 @@ pub mod integrations;
 #[doc(hidden)]
 pub mod internal;
 pub mod known_alerts;
+pub(crate) mod lease;
 pub(crate) mod listener;
 pub(crate) mod local_user;
 pub(crate) mod namespace;

@@ -130,5 +130,15 @@ fn wrong_calls_get_a_clear_answer_and_change_nothing() -> Result<()> {
     let ping = get(port, "/ping/right/backup?create=1", "")?;
     ensure!(ping.status == 403 && ping.body.contains("can only read"), "{ping:?}");
     ensure!(get(port, "/livez", "")?.status == 200);
+
+    // An open page ends with its token.
+    let mut page = TcpStream::connect(("127.0.0.1", port))?;
+    page.set_read_timeout(Some(PATIENCE))?;
+    let headers = "authorization: Bearer right\r\naccept: text/event-stream\r\nconnection: close";
+    write!(page, "GET /v1/changes HTTP/1.1\r\nhost: localhost\r\n{headers}\r\n\r\n")?;
+    let mut lines = BufReader::new(page).lines();
+    ensure!(lines.by_ref().map_while(Result::ok).any(|line| line.starts_with("data: ")));
+    fs::write(&tokens, "cron limited\n")?;
+    ensure!(lines.take(30).map_while(Result::ok).any(|line| line == "0"), "no last chunk came");
     Ok(())
 }

@@ -53,8 +53,11 @@ pub(crate) async fn answer(daemon: &Arc<Daemon>, key: [u8; 32], request: &[u8]) 
     let reject = |failure: &Failure| {
         daemon.reject("remote", daemon.trust.chain().owner(&key).unwrap_or("?"), &failure.message)
     };
-    let caller = RemoteOperator::identify(&daemon.trust.chain(), daemon.agent().ledger(), &key);
-    let caller = caller.inspect_err(reject)?;
+    let identify = || {
+        let caller = RemoteOperator::identify(&daemon.trust.chain(), daemon.agent().ledger(), &key);
+        caller.inspect_err(reject)
+    };
+    let caller = identify()?;
     if request.len() > REQUEST_BYTES_MAX {
         return Err(Failure::new(
             Exit::Failed,
@@ -69,5 +72,11 @@ pub(crate) async fn answer(daemon: &Arc<Daemon>, key: [u8; 32], request: &[u8]) 
     let allowed = caller.authorize(&daemon.agent(), &mut request);
     allowed.inspect_err(reject)?;
     let answer = Box::pin(control_service::carry_out(daemon, request.clone())).await?;
+    // A check or a search can outlast the access. But an admin who gives up their own must learn that it has worked.
+    let may_end_access = matches!(
+        request,
+        Request::Order { .. } | Request::ChangeTrust { .. } | Request::ChangeOperators { .. }
+    );
+    let caller = if may_end_access { caller } else { identify()? };
     caller.narrow(&daemon.agent(), &request, answer)
 }

@@ -171,8 +171,11 @@ impl Authenticator {
 
     /// Applies the rate limit to a client that is only known by its address.
     pub(crate) fn limit_rate(&self, caller: &Caller) -> Result<(), ApiError> {
-        let client = AuthenticatedClient { jobs: Namespace::ALL, sender: caller.sender() };
-        self.check_rate_limit(client).map(drop)
+        self.count_request(caller.sender())
+    }
+
+    pub(crate) fn count_request(&self, sender: Sender) -> Result<(), ApiError> {
+        self.check_rate_limit(AuthenticatedClient { jobs: Namespace::ALL, sender }).map(drop)
     }
 
     /// Counts a request. Returns `false` if its client has sent too many.
@@ -194,8 +197,8 @@ impl Authenticator {
         self.check_rate_limit(self.known(caller, token(&caller.headers).as_deref())?)
     }
 
-    /// Authenticates a request for the web interface, the API or the metrics.
-    pub(super) fn open_to_reader(&self, caller: &Caller) -> Result<(), ApiError> {
+    /// Authenticates a request for the web interface, the API or the metrics, without applying the rate limit.
+    pub(super) fn may_read(&self, caller: &Caller) -> Result<Sender, ApiError> {
         is_link_or_own_page(&caller.headers)?;
         let (access, sender) = self.identify(caller, token(&caller.headers).as_deref())?;
         if self.tokens.is_some() && matches!(access, Access::Send(_)) {
@@ -203,7 +206,7 @@ impl Authenticator {
             let why = "this token is only for alerts and jobs: use one that has `read` after it in the token file";
             return Err(ApiError::new(StatusCode::UNAUTHORIZED, why));
         }
-        self.check_rate_limit(AuthenticatedClient { jobs: Namespace::ALL, sender }).map(drop)
+        Ok(sender)
     }
 
     /// Checks that a reader may also see scripts and their output. Without tokens, that is limited
@@ -216,8 +219,14 @@ impl Authenticator {
         Err(ApiError::new(StatusCode::FORBIDDEN, why))
     }
 
-    /// Authenticates a change of silences. Sources of alerts, such as `http_users`, cannot make one.
+    /// Authenticates a change of silences, and applies the rate limit.
     pub(crate) fn open_to_silencer(&self, caller: &Caller) -> Result<Sender, ApiError> {
+        let sender = self.may_silence(caller)?;
+        self.count_request(sender.clone()).map(|()| sender)
+    }
+
+    /// Sources of alerts, such as `http_users`, may not.
+    pub(super) fn may_silence(&self, caller: &Caller) -> Result<Sender, ApiError> {
         is_from_no_page(&caller.headers)?;
         let (access, sender) = self.identify(caller, token(&caller.headers).as_deref())?;
         let is_owner = self.tokens.is_none() && caller.from.user.is_some_and(is_privileged);
@@ -225,7 +234,7 @@ impl Authenticator {
             let why = "silences need a token that has `silence` after it in the token file: see `hearten help silences`";
             return Err(ApiError::new(StatusCode::FORBIDDEN, why));
         }
-        Ok(self.check_rate_limit(AuthenticatedClient { jobs: Namespace::ALL, sender })?.sender)
+        Ok(sender)
     }
 
     fn known(&self, caller: &Caller, token: Option<&str>) -> Result<AuthenticatedClient, ApiError> {

@@ -8,6 +8,7 @@ use crate::{
     error::ApiError,
     guard,
     internal::ServiceHosts,
+    lease::while_allowed,
     listener,
     state::Shared,
     tls::{Files, Tls},
@@ -84,6 +85,7 @@ async fn check(
         return pages::plain_sign_in().respond(headers);
     }
     let who = table::of(Interface::Http).find(|call| call.name == name).map(|call| call.who);
+    let mut browser = None;
     // Its handler checks the code of the invitation.
     if who != Some(Who::Anyone) && name != "POST /actions/sign-in" {
         let now = shared.backend.now().mono;
@@ -95,6 +97,7 @@ async fn check(
             return ([("hearten-challenge", challenges.for_client(&caller, now))], answer)
                 .into_response();
         };
+        browser = Some(key);
         if actions::name_of(&shared, key).is_none() {
             shared.backend.reject(&caller.sender().to_string(), &format!("{name}: not invited"));
             return refuse(actions::not_invited());
@@ -103,7 +106,14 @@ async fn check(
             return refuse(ApiError::new(StatusCode::SERVICE_UNAVAILABLE, failure.message));
         }
     }
-    let response = next.run(request).await;
+    let is_invited = {
+        let shared = Arc::clone(&shared);
+        move || match browser {
+            Some(key) => actions::name_of(&shared, key).map(drop).ok_or_else(actions::not_invited),
+            None => Ok(()),
+        }
+    };
+    let response = while_allowed(is_invited, next.run(request)).await.unwrap_or_else(refuse);
     if response.status() == StatusCode::GONE {
         shared.backend.reject(&caller.sender().to_string(), &format!("{name}: no such invitation"));
     }
