@@ -6,9 +6,10 @@ use protocol::{
     agent::Input,
     document::redaction::Redaction,
     ledger::{incident::Incident, record_limits::OUTPUT_BYTES_MAX},
-    record::attempt_report::AttemptReport,
+    record::attempt_report::{AttemptReport, DECLINED},
     types::id::IncidentId,
 };
+use std::collections::BTreeSet;
 
 /// For any text. It reads the secrets again, because one may just have changed.
 pub(crate) fn redacted(daemon: &Daemon, text: &str) -> Redacted {
@@ -29,8 +30,28 @@ pub(crate) async fn mask_for(daemon: &Daemon, services: Vec<String>) -> Result<M
 /// Adds the patterns of the incident's evidence.
 pub(crate) fn with_patterns_of(incident: &Incident, mask: Mask) -> Result<Mask, String> {
     let items = incident.plan.iter().flat_map(|plan| &plan.evidence);
-    let patterns =
-        std::collections::BTreeSet::from_iter(items.flat_map(|item| item.redact.clone()));
+    let patterns = BTreeSet::from_iter(items.flat_map(|item| item.redact.clone()));
+    Ok(mask.with_patterns(Redaction::new(&Vec::from_iter(patterns))?))
+}
+
+/// For the output of a step, with the patterns of its runbook.
+pub(crate) fn of_step(daemon: &Daemon, id: IncidentId, output: &str) -> Redacted {
+    let (mask, incident) =
+        (daemon.host.secrets.mask(), daemon.agent().ledger().incidents().get(&id).cloned());
+    let mask = match incident {
+        Some(incident) => with_patterns_of(&incident, mask),
+        None => with_all_patterns(daemon, mask),
+    };
+    mask.unwrap_or_else(Mask::everything).redact(output)
+}
+
+/// Adds the patterns of all runbooks.
+pub(crate) fn with_all_patterns(daemon: &Daemon, mask: Mask) -> Result<Mask, String> {
+    let patterns = {
+        let agent = daemon.agent();
+        let items = agent.ledger().documents().runbooks().flat_map(|it| &it.evidence);
+        BTreeSet::from_iter(items.flat_map(|item| item.redact.clone()))
+    };
     Ok(mask.with_patterns(Redaction::new(&Vec::from_iter(patterns))?))
 }
 
@@ -41,7 +62,10 @@ pub(crate) fn finished(
     attempt: u32,
     report: AttemptReport,
 ) -> Input {
-    let output = cut(&redacted(daemon, &report.output), OUTPUT_BYTES_MAX);
+    // The ledger reads this mark, so no pattern may remove it.
+    let mark = if report.output.starts_with(DECLINED) { DECLINED } else { "" };
+    let rest = of_step(daemon, incident, &report.output[mark.len()..]);
+    let output = mark.to_owned() + &cut(&rest, OUTPUT_BYTES_MAX - mark.len());
     Input::Finished { incident, attempt, report: AttemptReport { output, ..report } }
 }
 

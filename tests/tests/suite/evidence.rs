@@ -21,7 +21,7 @@ where   = { role = "web" }
 name     = "reinstall-web"
 on       = { check = "web" }
 cooldown = "0s"
-redact   = ['password=\S+']
+redact   = ['password=\S+', 'door=\d+']
 
 [[runbook.evidence]]
 files = ["FOLDER/web.log", "FOLDER/none.log"]
@@ -45,7 +45,7 @@ filesystems = true
 
 [[runbook.step]]
 name = "reinstall"
-run  = "rm -f FOLDER/web.log FOLDER/broken"
+run  = "rm -f FOLDER/web.log FOLDER/broken; printf 'door=%s is shut' 4711"
 "#;
 
 fn bundles(data: &Path) -> Vec<PathBuf> {
@@ -75,6 +75,7 @@ fn evidence_is_still_readable_after_its_collector_is_lost() -> Result<()> {
     let healed =
         mesh.incident(0, "the host is healed", |incident| incident["state"] == "resolved")?;
     ensure!(!folder.join("web.log").exists(), "the cure has destroyed what told of it");
+    ensure!(healed.to_string().contains("[redacted] is shut"), "{healed:#}");
     let facts: Vec<&str> = healed["timeline"]
         .as_array()
         .into_iter()

@@ -12,12 +12,11 @@ use node_api::{
 };
 use node_host::internal::{ServiceDescription, describe_service, logs_of_service};
 use protocol::{
-    document::redaction::Redaction,
     history::{Excerpt, Period},
     internal::{Envelope, SignedLogRequest},
     types::{id::PeerId, operators::Scope},
 };
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 const CHECKS_MAX: usize = 8;
@@ -109,13 +108,8 @@ pub(crate) async fn view(
 /// It hides what evidence would hide, with the patterns of all runbooks.
 pub(crate) async fn own_log(daemon: &Daemon, name: &str) -> Result<Vec<LogEnd>, String> {
     check_watched(daemon, name)?;
-    let patterns = {
-        let agent = daemon.agent();
-        let items = agent.ledger().documents().runbooks().flat_map(|it| &it.evidence);
-        BTreeSet::from_iter(items.flat_map(|item| item.redact.clone()))
-    };
     let mask = outgoing::mask_for(daemon, vec![name.to_owned()]).await?;
-    let mask = mask.with_patterns(Redaction::new(&Vec::from_iter(patterns))?);
+    let mask = outgoing::with_all_patterns(daemon, mask)?;
     let end = |(source, text): (String, String)| {
         let text = mask.redact_log(&text);
         let lines =

@@ -62,5 +62,5 @@ pub(crate) async fn of_own_attempt(
     });
     let output = reading.await.map_err(io::Error::other).flatten();
     let output = output.map_err(|error| format!("the output can't be read: {error}"))?;
-    Ok(PeerResponse::Text(crate::outgoing::redacted(daemon, &output).into()))
+    Ok(PeerResponse::Text(crate::outgoing::of_step(daemon, incident, &output).into()))
 }

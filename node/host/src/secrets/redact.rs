@@ -52,7 +52,7 @@ pub struct Mask {
 
 impl Mask {
     /// Replaces every text with this reason, because any part of it may be a secret.
-    pub(super) fn everything(reason: String) -> Self {
+    pub fn everything(reason: String) -> Self {
         Self { unknown: Some(reason), ..Self::default() }
     }
 

@@ -22,8 +22,10 @@ use axum::{
     http::StatusCode,
     response::{IntoResponse, Response},
 };
+use node_host::process::bounded_output::beginning;
 use protocol::{
     agent::surgeon_script::Operation,
+    explain::cause,
     ledger::{agentless_hosts::hash_of, outcome::Outcome, record_limits::OUTPUT_BYTES_MAX},
     record::Record,
     types::{id::PeerId, refusal::Refusal},
@@ -58,14 +60,18 @@ pub(crate) async fn operation(
     let who = shared.authenticator.open_to_secret(&caller)?;
     let asking = |body: &[u8], _now| report_format::asking(body);
     let id = said(&shared, &who.sender, body, asking).await?;
-    let host = shared.backend.agent().context().agentless_host_of(&id);
     let unknown = "no agentless host has a surgeon with this application id: `hearten agentless new NAME` makes one";
-    let host = host.ok_or_else(|| ApiError::new(StatusCode::UNAUTHORIZED, unknown))?;
+    // The id can be replaced while its surgeon waits.
+    let host = || {
+        let host = shared.backend.agent().context().agentless_host_of(&id);
+        host.ok_or_else(|| ApiError::new(StatusCode::UNAUTHORIZED, unknown))
+    };
+    host()?;
     let nothing = || StatusCode::NO_CONTENT.into_response();
     let Ok(_place) = shared.surgeons.try_acquire() else { return Ok(nothing()) };
     let until = Instant::now() + WAITS;
     while Instant::now() < until {
-        if let Some(operation) = next(&*shared.backend, host)
+        if let Some(operation) = next(&*shared.backend, host()?)
             && let Some(id) = claim(&*shared.backend, &operation).await
         {
             let reported = json!([{ "id": id, "script": operation.script }]);
@@ -140,18 +146,32 @@ pub(crate) async fn report(
         _ => report_format::without_middle(&beginning, &end),
     };
     let body = protocol::text::decode_lossy(&body);
-    let (operation, report) = report_format::report(body.as_bytes(), backend.log_now())?;
+    let (operation, mut report) = report_format::report(body.as_bytes(), backend.log_now())?;
     let unknown = || ApiError::new(StatusCode::NOT_FOUND, Refusal::NoSuchOperation.to_string());
     // Don't commit reports with invented ids.
     if !is_known(&shared, operation).await? {
         return Err(unknown());
     }
+    report.output = redacted(backend, operation, &report.output)?;
     match bring(backend, Record::Operated { operation, report }, REPORTED_WITHIN).await {
         Ok(Ok(_)) => Ok(Json(json!({ "status": "success" }))),
         Ok(Err(Refusal::NoSuchOperation)) => Err(unknown()),
         Ok(Err(refusal)) => Err(ApiError::new(StatusCode::CONFLICT, refusal.to_string())),
         Err(error) => Err(ApiError::uncommitted(error)),
     }
+}
+
+/// Applies the patterns of the operation's runbook. No output stays if its incident is gone.
+fn redacted(backend: &dyn Backend, operation: u64, output: &str) -> Result<String, ApiError> {
+    let incident = {
+        let (agent, hash) = (backend.agent(), hash_of(operation));
+        let ledger = whole(&agent)?;
+        let hosts = ledger.agentless_hosts();
+        let key = hosts.given.keys().find(|(id, attempt)| hosts.is_claimed_by(*id, *attempt, hash));
+        key.and_then(|(id, _)| agent.ledger().incidents().get(id)).cloned()
+    };
+    let output = incident.map(|it| cause::redacted(&it, output)).unwrap_or_default();
+    Ok(beginning(&output, OUTPUT_BYTES_MAX).to_owned())
 }
 
 /// Whether a surgeon received this operation. Catches up with the leader before it returns `false`.
