@@ -5,7 +5,7 @@
 //!
 //! - `version` and `history` keep the versions, and `touch` their authors. `service` says which files belong to whom.
 //! - `change` compares two versions, and `redaction` decides what people see of that. `events` groups changes.
-//!   `host_texts` leaves out what is no change.
+//!   `literals` hides quoted texts, and `host_texts` leaves out what is no change.
 //! - `values` says what may be a password, and `passwords` hides those of a service. `visitors` hides its clients.
 //! - `log_lines` finds the new errors of a service, and `naming` the changes that they refer to.
 //! - `suspects` chooses changes by their time, and `pointers` by the errors. `ranking` turns all this into a `diagnosis`.
@@ -35,6 +35,7 @@ mod host_texts;
 mod installers;
 mod kept_images;
 mod kept_packages;
+mod literals;
 mod local_undo;
 pub mod lockout;
 pub mod log_lines;
@@ -87,7 +88,7 @@ pub mod internal {
         touch::{Author, Touch, TouchKind, UNDO_UNIT},
         useless_undos::UselessUndos,
         values::{is_code, shown_command},
-        visitors::ServerAddresses,
+        visitors::{ServerAddresses, without_private_parts},
         way_back::other_edit,
     };
 }

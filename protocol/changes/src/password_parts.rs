@@ -11,7 +11,7 @@ const PLAIN_FROM_BYTES: usize = 12;
 pub(crate) struct PasswordParts(Vec<([u8; RARE_FROM_BYTES], Guess)>);
 
 /// How often it changes between small letters, capitals and digits. A name such as `Django4` changes once.
-fn changes_in(word: &[u8]) -> usize {
+pub(crate) fn changes_in(word: &[u8]) -> usize {
     let changes = |[a, b]: &&[u8; 2]| {
         a.is_ascii_digit() != b.is_ascii_digit()
             || (a.is_ascii_lowercase() && b.is_ascii_uppercase())

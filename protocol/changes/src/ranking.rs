@@ -234,7 +234,8 @@ impl Failure<'_> {
 
     fn passwords(&self) -> Passwords {
         let known = Vec::from_iter(self.known().map(|(_, service)| service));
-        let given = Vec::from_iter(self.involved.iter().flat_map(|one| &one.given));
+        let sites = Given { names: self.sites.clone(), ..Given::default() };
+        let given = Vec::from_iter(self.involved.iter().flat_map(|one| &one.given).chain([&sites]));
         Passwords::with_given(self.history, &known, &given, self.host)
     }
 
@@ -288,7 +289,10 @@ impl Failure<'_> {
     fn state_of(&self, place: usize, passwords: &Passwords) -> Option<String> {
         let ServiceNow { name, down_since, quote, .. } = &self.involved[place];
         let quote = quote.as_deref().map(|quote| crate::log_lines::as_quote(quote).to_owned());
-        let quote = quote.map(|it| passwords.servers.hide_visitors(&masked(passwords, it)));
+        let quote = quote.map(|it| {
+            let hidden = || passwords.servers.hide_visitors(&masked(passwords, it));
+            passwords.instead_of_log().unwrap_or_else(hidden)
+        });
         match (place, down_since, quote) {
             (0, _, quote) => quote,
             (_, Some(_), None) => Some(format!("{name} doesn't run")),

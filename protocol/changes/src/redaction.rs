@@ -2,6 +2,7 @@
 
 use crate::{
     change::Host,
+    literals::{is_harmless, without_literals},
     values::{is_password_key, is_plain},
     version::State,
 };
@@ -21,7 +22,7 @@ const HARMLESS: [&str; 6] =
 /// The stricter ones come last.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Privacy {
-    /// Every user can read the file. Lines are shown, except for what looks like a secret.
+    /// Every user can read the file. Lines are shown, except for quoted texts and what looks like a secret.
     Public,
     /// Only the first word of a line is shown, and its numbers.
     Private,
@@ -98,7 +99,13 @@ impl Privacy {
                 |key| format!("{}{sign}{BLOT}", without_random_words(key)),
             )
         };
-        let key = setting(&line).map(|(key, _)| key);
+        let open = without_literals(&line);
+        let key = setting(&open).map(|(key, _)| key);
+        let has_harmless_value = self == Self::Public
+            && !is_sensitive(&line)
+            && line.split_once('=').is_some_and(|(key, value)| {
+                is_harmless(key, value.trim_matches([' ', ';', '"', '\'']))
+            });
         match self {
             Self::Secret => BLOT.to_owned(),
             Self::Definition => of_definition(&line),
@@ -107,11 +114,13 @@ impl Privacy {
                 let first = setting(&line).and_then(|(_, rest)| variable(rest.trim_matches('"')));
                 format!("Environment={}", hidden(first, "="))
             }
-            _ if variable(&line).filter(is_constant).is_some() => hidden(variable(&line), "="),
+            _ if variable(&line).filter(is_constant).is_some() && !has_harmless_value => {
+                hidden(variable(&line), "=")
+            }
             _ if is_sensitive(&line) => hidden(key, " "),
-            Self::Private if setting(&line).is_some_and(|(_, value)| is_plain(value)) => line,
+            Self::Private if setting(&line).is_some_and(|(_, value)| is_plain(value)) => open,
             Self::Private => hidden(key, " "),
-            Self::Public => without_random_words(&line),
+            Self::Public => without_random_words(&open),
         }
     }
 }

@@ -132,7 +132,11 @@ pub(crate) fn is_plain(value: &str) -> bool {
     value.trim_matches([';', '\'', '"']).split(' ').all(|word| is_switch(word) || is_number(word))
 }
 
-fn is_host_name(value: &str) -> bool {
+pub(crate) fn is_host_key(key: &str) -> bool {
+    HOST_WORDS.iter().any(|word| key.to_lowercase().contains(word))
+}
+
+pub(crate) fn is_host_name(value: &str) -> bool {
     let is_valid = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || ".-:".contains(c);
     value.chars().all(is_valid)
 }
@@ -224,6 +228,9 @@ impl Values {
     }
 
     pub(crate) fn add_command(&mut self, words: &[&str]) {
+        // An interpreter has the real program as an argument.
+        let programs = words.iter().take(1).chain(words.iter().filter(|it| is_place(it)));
+        self.names.extend(programs.filter_map(|it| it.rsplit('/').next()).map(str::to_owned));
         for pair in words.windows(2) {
             let (key, word) = (Some(pair[0]).filter(|it| it.starts_with('-')), pair[1]);
             match word.split_once('=') {
@@ -332,7 +339,7 @@ impl Values {
                 self.insert(found, Guess::Password);
             }
         }
-        let names_host = HOST_WORDS.iter().any(|word| key.to_lowercase().contains(word));
+        let names_host = is_host_key(key);
         if is_closed && !is_plain(value) && !(names_host && value.split(',').all(is_host_name)) {
             self.add_pieces(value);
         }

@@ -29,6 +29,9 @@ const FILE_BYTES_MAX: u64 = 64 << 10;
 const BYTES_MAX: usize = 640 << 10;
 const FOLDERS_MAX: usize = 200;
 
+/// A database or an archive shows within its start that it is no text.
+const START_BYTES: u64 = 4 << 10;
+
 /// A file with one password or a few.
 const SMALL_BYTES_MAX: u64 = 1 << 10;
 const ENTRIES_MAX: usize = 200;
@@ -36,20 +39,25 @@ const SERVICES_MAX: usize = 1_200;
 
 /// For each service, its latest run and the one before. A log has lines of both.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Runs(BTreeMap<String, Vec<Given>>);
+pub(super) struct Runs {
+    of_services: BTreeMap<String, Vec<Given>>,
+    /// Only has the names of the sites of the host.
+    pub(super) sites: Given,
+}
 
 impl Runs {
     /// Returns whether it is new.
     pub(super) fn record(&mut self, service: &str, given: Given) -> bool {
-        if self.0.len() >= SERVICES_MAX && !self.0.contains_key(service) {
-            self.0.pop_first();
+        if self.of_services.len() >= SERVICES_MAX && !self.of_services.contains_key(service) {
+            self.of_services.pop_first();
         }
-        let runs = self.0.entry(service.to_owned()).or_default();
+        let runs = self.of_services.entry(service.to_owned()).or_default();
         // A service that has ended shows less.
         let covers = |run: &Given| {
             given.variables.is_subset(&run.variables)
                 && given.commands.is_subset(&run.commands)
                 && given.files.is_subset(&run.files)
+                && given.large_files.is_subset(&run.large_files)
         };
         let is_news = !runs.iter().any(covers);
         if is_news {
@@ -60,11 +68,11 @@ impl Runs {
     }
 
     pub(super) fn of(&self, service: &str) -> &[Given] {
-        self.0.get(service).map_or(&[], Vec::as_slice)
+        self.of_services.get(service).map_or(&[], Vec::as_slice)
     }
 
     pub(super) fn all(&self) -> Vec<&Given> {
-        self.0.values().flatten().collect()
+        self.of_services.values().flatten().chain([&self.sites]).collect()
     }
 }
 
@@ -91,12 +99,18 @@ pub(super) fn of_unit(
     pids.truncate(if state.spares_children() { 1 } else { pids.len() });
     add_processes(&mut given, proc, &pids);
     for path in state.environment_files() {
-        given.files.extend(read(Path::new(path), private, true));
+        match read(Path::new(path), private, true) {
+            Some(Closed::Text(path, text)) => given.files.extend([(path, text)]),
+            Some(Closed::TooLarge(path)) => given.large_files.extend([path]),
+            None => {}
+        }
     }
     let folder = state.working_directory();
     let home = given.variables.iter().find_map(|variable| variable.strip_prefix("HOME="));
     let hidden =
         home.into_iter().flat_map(entries).filter(|it| it.to_string_lossy().contains("/."));
+    // The large ones belong to editors and shells.
+    let hidden = hidden.filter(|it| it.metadata().is_ok_and(|file| file.len() <= FILE_BYTES_MAX));
     let arguments = given.commands.iter().flatten().chain(&given.variables);
     let named =
         arguments.filter_map(|word| word.rsplit('=').next()).filter(|it| it.starts_with('/'));
@@ -193,10 +207,19 @@ fn add_closed_files(
     paths.retain(|path| {
         !service.logs.contains(&*path.to_string_lossy()) && seen.insert(path.clone())
     });
-    let files = paths.iter().filter_map(|path| read(path, private, false));
-    given.files.extend(
-        files.filter(|(_, text)| left.checked_sub(text.len()).map(|it| left = it).is_some()),
-    );
+    for file in paths.iter().filter_map(|path| read(path, private, false)) {
+        match file {
+            Closed::Text(path, text) if text.len() <= left => {
+                left -= text.len();
+                given.files.insert((path, text));
+            }
+            // The service's own data is no setting.
+            Closed::TooLarge(path) if !service.written.contains(&path) => {
+                given.large_files.insert(path);
+            }
+            Closed::Text(..) | Closed::TooLarge(_) => {}
+        }
+    }
 }
 
 /// The upper ones come first. In a closed application, each template is closed too, and all its words would be hidden.
@@ -225,20 +248,34 @@ fn in_subfolders<'a>(tops: impl Iterator<Item = &'a str>) -> Vec<PathBuf> {
     all
 }
 
-/// A small text that not every user can read, or that is an environment.
-fn read(path: &Path, private: &[PathBuf], is_environment: bool) -> Option<(String, String)> {
-    let is_small = path.metadata().is_ok_and(|it| it.is_file() && it.len() <= FILE_BYTES_MAX);
-    let (file, real) = safe_open::open_through_links(Some(path).filter(|_| is_small)?).ok()?;
+/// A text that not every user can read, or that is an environment. Each has its real path.
+enum Closed {
+    Text(String, String),
+    TooLarge(String),
+}
+
+fn read(path: &Path, private: &[PathBuf], is_environment: bool) -> Option<Closed> {
+    let is_large = path.metadata().ok().filter(fs::Metadata::is_file)?.len() > FILE_BYTES_MAX;
+    let (file, real) = safe_open::open_through_links(path).ok()?;
     let is_closed = file.metadata().ok()?.mode() & 0o004 == 0 || is_in_closed_folder(&real);
     // Each word of a log or a history would be hidden.
-    let is_log = ["log", "history"].iter().any(|end| real.to_string_lossy().ends_with(end));
+    let name = real.file_name()?.to_string_lossy();
+    let unrotated = name.trim_end_matches(|c: char| c.is_ascii_digit() || ".-".contains(c));
+    let is_log = ["log", "history", ".out"].iter().any(|end| unrotated.ends_with(end));
     if !(is_closed || is_environment) || is_log || private.iter().any(|it| real.starts_with(it)) {
         return None;
     }
     let mut bytes = Vec::new();
-    file.take(FILE_BYTES_MAX).read_to_end(&mut bytes).ok()?;
+    file.take(if is_large { START_BYTES } else { FILE_BYTES_MAX }).read_to_end(&mut bytes).ok()?;
     let text = protocol::text::decode_output(&bytes);
-    (!text.contains('\0')).then(|| (real.display().to_string(), without_certificates(&text)))
+    let path = real.display().to_string();
+    if text.contains('\0') {
+        None
+    } else if is_large {
+        Some(Closed::TooLarge(path))
+    } else {
+        Some(Closed::Text(path, without_certificates(&text)))
+    }
 }
 
 /// They are public, and long.
@@ -264,6 +301,9 @@ mod tests {
             ("a/b/c/smtp", &b"one"[..]),
             ("a/mail.ini", b"f\xfcr"),
             ("a/page.html", &[b'a'; 2_000]),
+            ("large.json", &vec![b'a'; 70_000]),
+            ("large.log.1", &vec![b'a'; 70_000]),
+            ("large.db", &vec![0; 70_000]),
             ("b.json", b"two -----BEGIN CERTIFICATE-----x-----END CERTIFICATE-----three"),
         ] {
             fs::write(folder.path().join(name), text).unwrap();
@@ -272,7 +312,9 @@ mod tests {
         }
         let path = folder.path().display().to_string();
         service.roots.insert(Root { path, scope: Scope::Application, role: Role::Program });
-        let found = of_program("shop", &[], &service, Path::new("/proc"), &[]).files;
+        let Given { files: found, large_files, .. } =
+            of_program("shop", &[], &service, Path::new("/proc"), &[]);
+        assert_eq!(large_files, [folder.path().join("large.json").display().to_string()].into());
         assert_eq!(
             Vec::from_iter(found.iter().map(|it| it.1.as_str())),
             ["one", "für", "two three"]

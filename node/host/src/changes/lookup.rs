@@ -62,7 +62,9 @@ impl Host for Lookup<'_> {
     }
 
     fn public_names(&self) -> BTreeSet<String> {
-        access::public_names()
+        let services =
+            self.1.keys().flat_map(|name| name.split(['/', '.', ':', '@']).chain([name.as_str()]));
+        access::public_names().into_iter().chain(services.map(str::to_owned)).collect()
     }
 
     fn is_missing(&self, path: &str) -> bool {

@@ -241,6 +241,13 @@ impl Changes {
         if !is_failure && !facts.services().is_empty() {
             let mut given = Vec::new();
             texts = loads::update(&mut services, &mut given, facts, &self.private).await?;
+            // Sites come and go with a start or a reload.
+            if !given.is_empty()
+                && let Ok(found) = Box::pin(crate::sites::all(facts)).await.as_ref()
+            {
+                self.runs.lock().sites.names =
+                    found.sites.iter().filter_map(|it| it.name.clone()).collect();
+            }
             for (name, run) in given {
                 self.runs.lock().record(&name, run);
             }
@@ -439,7 +446,8 @@ impl Changes {
             (self.scan(facts, true).await?.unwrap_or_default(), self.store.clone());
         let find = run_blocking(move || {
             let own = Vec::from_iter(names.iter().filter_map(|name| services.get(name)));
-            let given = Vec::from_iter(names.iter().flat_map(|name| runs.of(name)));
+            let given =
+                Vec::from_iter(names.iter().flat_map(|name| runs.of(name)).chain([&runs.sites]));
             Passwords::with_given(&history, &own, &given, &Lookup(&store, &services))
         });
         find.await.map_err(|error| error.to_string())

@@ -144,6 +144,9 @@ pub async fn run_with_details(
     if may_quote {
         masking::mask_and_cut(&mut run, &mask);
     }
+    if matches!(check.probe, ProbeSpec::Log(_)) && run.verdict == Verdict::Fail {
+        run.summary = protocol_changes::internal::without_private_parts(&run.summary);
+    }
     // Older hosts read this prefix, so no mask may change it.
     if observation == Some(Observation::Starting) {
         run.summary.insert_str(0, STARTING);

@@ -119,8 +119,12 @@ impl Mask {
         Redacted(without_passwords(&text))
     }
 
-    /// Also hides the visitors of a service.
+    /// Also hides the visitors of a service, and the quoted texts of its code.
     pub fn redact_log(&self, log: &str) -> Redacted {
+        let refusal = self.passwords.iter().find_map(|it| it.values.instead_of_log());
+        if let Some(words) = refusal.filter(|_| !log.is_empty()) {
+            return Redacted(words);
+        }
         let mut servers = ServerAddresses::default();
         self.passwords.iter().for_each(|it| servers.merge(&it.values.servers));
         Redacted(servers.hide_visitors(&self.redact(log)))

@@ -188,3 +188,43 @@ fn path_of_a_file_stays_readable_if_a_container_has_it_elsewhere() {
     assert_eq!(passwords.hide(format!("restore {SETTINGS}")), format!("restore {SETTINGS}"));
     assert_hidden(&passwords, "t7Rq2mVb9", "a token before the name of a file");
 }
+
+#[test]
+fn names_of_sites_and_programs_and_our_words_stay_readable() {
+    let given = Given {
+        variables: [
+            "A=shop.example",
+            "B=storefront",
+            "C=gunicorn",
+            "D=container",
+            "PASSWORD=my-app-7x",
+        ]
+        .map(str::to_owned)
+        .into(),
+        commands: [["python3", "/opt/venv/bin/gunicorn"].map(str::to_owned).into()].into(),
+        names: ["shop.example", "storefront.example", "my-app"].map(str::to_owned).into(),
+        ..Given::default()
+    };
+    let passwords = of_given(&given).without_words();
+    let text = "the container of gunicorn serves shop.example and storefront.example";
+    assert_eq!(passwords.hide(text.to_owned()), text);
+    for password in ["storefront", "my-app-7x"] {
+        assert_hidden(&passwords, password, "beside a name");
+    }
+}
+
+#[test]
+fn log_is_only_quoted_if_each_large_closed_file_was_searched() {
+    for (path, is_quoted) in [(MAIN, true), ("/srv/shop/vault.json", false)] {
+        let mut server = Server::new();
+        server.involved[1].given =
+            vec![Given { large_files: [path.to_owned()].into(), ..Given::default() }];
+        server.logs(1, "error: refused fig-tree");
+        let cause = server.findings().diagnosis.cause;
+        assert_eq!(
+            (cause.contains("fig-tree"), cause.contains(path)),
+            (is_quoted, !is_quoted),
+            "{cause}"
+        );
+    }
+}

@@ -118,8 +118,8 @@ async fn deleted_log_is_read_to_its_end_and_closed() {
     assert_eq!(open_files(), 0);
     is(&look().await, Verdict::Fail, "1 line");
 
-    append(&path, "ERROR 2\n");
-    assert_eq!(look().await.summary, "2 lines match within 5m; the last: ERROR 2");
+    append(&path, "ERROR 2 for anna@mail.example\n");
+    assert_eq!(look().await.summary, "2 lines match within 5m; the last: ERROR 2 for [address]");
     fs::rename(&path, &rotated).unwrap();
     append(&path, "fine\n");
     is(&look().await, Verdict::Fail, "2 lines");
