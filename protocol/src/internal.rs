@@ -149,4 +149,3 @@ pub use crate::explain::account::{account, is_step_for_another_fault, plain_line
 pub use crate::service::expectations::ContainerOrigin;
 pub use crate::service::history::forget_restarts_of_boot;
 pub use crate::service::ports::KnownPorts;
-pub use crate::service::repair::{may_be_useless, may_use_standing_approval};

@@ -31,7 +31,9 @@ pub(crate) struct Gaps {
 
 /// `checks` are those of this host. Until a mesh has recipes, `discover` offers them, so their services count as watched.
 pub(crate) async fn gaps(facts: &Facts, checks: &[CheckSpec]) -> Result<Gaps, String> {
-    let (names, mut notes) = programs::names(facts).await?;
+    let of_programs = checks.iter().filter(|it| matches!(it.probe, ProbeSpec::Program(_)));
+    let patterns = Vec::from_iter(of_programs.filter_map(|it| Some(it.items()?.pattern)));
+    let (names, mut notes) = programs::names(facts, &patterns).await?;
     let mut account = |name: &str, is_of_kind: fn(&ProbeSpec) -> bool| {
         let mut rules =
             checks.iter().filter(|it| it.items().is_some() && is_of_kind(&it.probe)).peekable();

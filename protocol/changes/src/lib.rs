@@ -16,7 +16,7 @@
 //! - `definition` compares two containers, and `containers` finds the files behind an `up`, and its way back.
 //!   `kept_images` saves the images for that from a prune, and `kept_packages` the packages from apt.
 //! - `shared` names a change for other hosts, and `comparison` finds the lines in which a healthy host differs.
-//! - `next_start` says whether a service that runs would start again.
+//! - `next_start` says whether a service that runs would start again, and `unloaded` which changes that start would load.
 //! - `lockout` decides when a change of the network has cut the host off, and what goes back.
 
 #![doc(hidden)]
@@ -58,6 +58,7 @@ mod suspects;
 #[cfg(test)]
 mod tests;
 mod touch;
+mod unloaded;
 mod useless_undos;
 mod values;
 mod version;
@@ -86,6 +87,7 @@ pub mod internal {
         renames::other_path,
         suspects::earlier,
         touch::{Author, Touch, TouchKind, UNDO_UNIT},
+        unloaded::{LoadTimes, NewerFile, NextLoad},
         useless_undos::UselessUndos,
         values::{is_code, shown_command},
         visitors::{ServerAddresses, without_private_parts},

@@ -173,7 +173,7 @@ impl Failure<'_> {
 }
 
 /// Whether the service writes other files in this folder. The top of an application has both its code and its data.
-fn lies_among_data(service: &Service, path: &str) -> bool {
+pub(crate) fn lies_among_data(service: &Service, path: &str) -> bool {
     let folder = folder_of(path);
     service.roots.iter().all(|root| root.path != folder || root.scope != Scope::Application)
         && service.written.iter().any(|it| folder_of(it) == folder)

@@ -2,12 +2,9 @@
 
 use super::{Agent, WorkOrder, leader::notification_facts::Content};
 use crate::{
-    internal::LocalStart,
     ledger::incident::{Fact, NotificationKind},
     record::pause::PauseSource,
-    service::Circumstances,
     types::{
-        id::IncidentId,
         refusal::Refusal,
         time::{Now, Timestamp},
     },
@@ -16,44 +13,25 @@ use std::time::Duration;
 
 #[doc(hidden)]
 impl Agent {
-    /// The circumstances that the ledger knows, for a service that has been down for this time.
-    pub fn circumstances(&self, now: Now, order: &WorkOrder, down_for: Duration) -> Circumstances {
-        let incident = self.incident_of_step(order.incident);
-        let step = incident.and_then(|incident| {
+    /// Whether this step has waited for an approval. With `mode = "ask"`, a person has only approved the careful step.
+    pub fn has_approval(&self, order: &WorkOrder) -> bool {
+        let step = self.incident_of_step(order.incident).and_then(|incident| {
             incident.step(incident.attempts.iter().find(|one| one.number == order.attempt)?.step)
         });
+        step.is_some_and(|step| step.approve.is_some())
+    }
+
+    /// Whether a person has paused the host, or started maintenance, since the end of a service.
+    pub fn was_paused(&self, now: Now, order: &WorkOrder, down_for: Duration) -> bool {
+        let incident = self.incident_of_step(order.incident);
         // The ledger keeps the latest pause of each source, also after its end.
         // Without a quorum, it lacks the latest ones.
         let logged = self.ledger().pauses_of(self.info().id, Timestamp::default());
         let mut pauses = logged.chain(self.context.ended_pauses(self.info().id, self.log_now(now)));
         let mut timeline = incident.into_iter().flat_map(|incident| &incident.timeline);
-        let was_paused = pauses.any(|(pause, until)| {
+        pauses.any(|(pause, until)| {
             pause.source != PauseSource::Apt && until.plus(down_for) > self.log_now(now)
-        }) || timeline
-            .any(|line| matches!(line.fact, Fact::Held(Refusal::Maintenance { .. })));
-        // With `mode = "ask"`, a person has only approved the careful step. The caller narrows a standing approval.
-        let is_approved = step.is_some_and(|step| step.approve.is_some());
-        Circumstances { is_approved, down_for, was_paused, ..Circumstances::default() }
-    }
-
-    /// Notifies people of a start that has worked, but may have run a job again, or loaded an edit.
-    pub fn send_repair_note(&mut self, now: Now, incident: IncidentId, note: &str) {
-        let host = &self.context.info.name;
-        let (text, explain) = if LocalStart::is_local_id(incident) {
-            (format!("{host}: {note}"), "hearten status".to_owned())
-        } else {
-            (format!("{host}: {note} ({incident})"), format!("hearten incident explain {incident}"))
-        };
-        let content = Content {
-            number: 0,
-            news: NotificationKind::Repaired,
-            about: "service-started",
-            problem: format!("{host}/service-started/{incident}"),
-            title: format!("{host}: a crashed service was started"),
-            text,
-            explain,
-        };
-        self.notes.add(&self.context, now, note, &content);
+        }) || timeline.any(|line| matches!(line.fact, Fact::Held(Refusal::Maintenance { .. })))
     }
 }
 

@@ -34,6 +34,8 @@ pub struct Expectations {
     pub errors: KnownErrors,
     /// For a program, the unit that runs its manager.
     pub manager_unit: Option<String>,
+    /// For a program of a user: its manager has served a site, or root runs that as a unit.
+    pub serves_host: bool,
     /// For a container, what is needed to judge its removal.
     pub origin: ContainerOrigin,
     /// The probes that have passed, each with its address.

@@ -72,7 +72,7 @@ pub struct ServiceHistory {
     pub data_folder: Option<String>,
     pub space: DataSpace,
     /// When it last had replicas.
-    pub(super) replicas: Option<Duration>,
+    replicas: Option<Duration>,
     run: Option<ServiceRun>,
     /// The latest restarts by the manager after a failure, oldest first.
     restarts: Vec<Duration>,
@@ -250,6 +250,11 @@ impl ServiceHistory {
     /// Whether its manager has just restarted it twice. Then no one needs to wait for its start.
     pub fn keeps_failing(&self, now: Duration) -> bool {
         self.restarts.iter().rev().nth(1).is_some_and(|at| now < *at + STABLE_MIN)
+    }
+
+    /// One of them may have become the primary while this one was down.
+    pub const fn may_have_replicas(&self) -> bool {
+        self.replicas.is_some()
     }
 
     pub fn are_replicas_due(&self, now: Duration) -> bool {

@@ -9,8 +9,7 @@
 //! - `status` combines that state with the result of a probe.
 //! - `expectations` says whether people would miss a service.
 //! - `ports`, `roles`, `backlog`, `rejection`, `site`, `landing` and `titles` are parts of the rules of `protocol-watch`.
-//! - `repair` decides whether a recipe may start or restart a service in that state.
-//! - `step` is the command with which a recipe asks for that.
+//! - `step` is the command with which a recipe asks for a start or a restart. The gate in `protocol-watch` decides.
 
 mod activity;
 mod backlog;
@@ -19,7 +18,6 @@ pub(crate) mod history;
 mod landing;
 pub(crate) mod ports;
 mod rejection;
-pub(crate) mod repair;
 mod roles;
 pub(crate) mod site;
 mod state;
@@ -39,7 +37,6 @@ pub use expectations::Expectations;
 pub use history::{CrashLoop, DataSpace, Ending, ServiceHistory, ServiceRun};
 pub use landing::Landing;
 pub use rejection::Rejection;
-pub use repair::{CRASH_IS_NEW_FOR, Circumstances, Objection, may_restart, may_start};
 pub use roles::{KnownRoles, Origin, RoleFault, RoleMember};
 pub use site::{PageErrors, PageFlaw, SiteAnswer, SiteFinding, SiteHistory};
 pub use state::{End, Exit, Phase, Purpose, ServiceFacts, ServiceState};

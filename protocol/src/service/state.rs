@@ -9,6 +9,9 @@ use std::{fmt, time::Duration};
 /// An error so soon after a start is a failure of that start.
 const START_FAILS_WITHIN: Duration = Duration::from_secs(5);
 
+/// A start can spend this long on its migrations before it fails.
+const SLOW_START_FAILS_WITHIN: Duration = Duration::from_secs(120);
+
 /// A person needs longer to end a server with a signal.
 const EXITS_AT_ONCE_WITHIN: Duration = Duration::from_secs(1);
 
@@ -167,6 +170,17 @@ impl ServiceFacts {
                 activity.as_ref().map_or(ServiceState::Serving, Activity::state)
             }
         }
+    }
+
+    /// Whether the run from this time has got past its start. Otherwise, a change that it has loaded is still untried.
+    pub fn has_come_up(&self, started: Duration, history: &ServiceHistory, now: Duration) -> bool {
+        let (ran_for, needed) = match self.phase {
+            Phase::Ended(end) if end.exit == Exit::Error => (end.ran_for, SLOW_START_FAILS_WITHIN),
+            Phase::Ended(end) => (end.ran_for, START_FAILS_WITHIN),
+            Phase::Running(_) | Phase::Paused => (now.saturating_sub(started), START_FAILS_WITHIN),
+            Phase::Changing | Phase::Retrying => return false,
+        };
+        ran_for >= needed || (!ran_for.is_zero() && history.has_served_since(started))
     }
 
     /// For a check that asks the service, and not its manager. Only the history makes restarts a loop for it. A recipe

@@ -33,10 +33,6 @@ fn run(started: u64, restarts: u32) -> ServiceRun {
     ServiceRun { id: started.to_string(), started: s(started), restarts }
 }
 
-fn approved() -> Circumstances {
-    Circumstances { is_approved: true, ..Circumstances::default() }
-}
-
 #[test]
 fn only_an_end_that_no_one_has_asked_for_is_a_crash() {
     for (end, state) in [
@@ -59,8 +55,6 @@ fn only_an_end_that_no_one_has_asked_for_is_a_crash() {
         (End { ran_for: s(1), exit: Exit::of_code(255), ..CRASH }, CannotStart),
     ] {
         assert_eq!(daemon(Phase::Ended(end)).state(&seen(), s(0)), state, "{end:?}");
-        assert_eq!(may_start(state, &seen(), &Circumstances::default()).is_ok(), state == Crashed);
-        assert_eq!(may_start(state, &seen(), &approved()).is_ok(), state != Starting);
     }
 }
 
@@ -97,31 +91,35 @@ fn jobs_and_retired_services_have_not_crashed() {
     enabled.was_enabled = true;
     assert_eq!(ServiceFacts { is_disabled: true, ..crashed() }.state(&enabled, s(0)), Disabled);
     assert_eq!(crashed().state(&ServiceHistory::default(), s(0)), OldFailure);
-    assert!(may_start(ManagedBy("Swarm"), &seen(), &approved()).is_err());
 }
 
 #[test]
-fn database_asks_until_its_replicas_are_gone_for_a_week() {
-    let (mut history, plain) = (seen(), Circumstances::default());
+fn replicas_are_remembered_for_a_week() {
+    let mut history = seen();
     history.record_replicas(Some(true), s(10));
     history.record_replicas(Some(false), s(86_400));
-    assert_eq!(may_start(Crashed, &history.after_reboot(), &plain), Err(Objection::Replicas));
-    assert_eq!(may_start(Crashed, &history, &approved()), Ok(()));
+    assert!(history.after_reboot().may_have_replicas());
     history.record_replicas(Some(false), s(8 * 86_400));
-    assert_eq!(may_start(Crashed, &history, &plain), Ok(()));
-    assert_eq!(may_restart(Frozen, &history, &plain), Err(Objection::Database));
-    let late = Circumstances { down_for: s(600), ..plain };
-    assert_eq!(may_start(Crashed, &history, &late), Err(Objection::WorkedOn));
-    assert_eq!(may_start(Crashed, &seen(), &late), Ok(()));
+    assert!(history.is_database && !history.may_have_replicas());
 }
 
 #[test]
-fn start_neither_starts_nor_stops_another_unit() {
-    let unit = || "db".to_owned();
-    let missing = Circumstances { missing_unit: Some(unit()), ..approved() };
-    assert_eq!(may_start(Crashed, &seen(), &missing), Err(Objection::Requires(unit())));
-    let rival = Circumstances { conflicting_unit: Some(unit()), ..approved() };
-    assert_eq!(may_start(Crashed, &seen(), &rival), Err(Objection::Conflicts(unit())));
+fn run_has_come_up_once_it_has_lasted_or_served() {
+    for (exit, ran_for, served_at, expected) in [
+        (Exit::Signal, 9, None, true),
+        (Exit::Signal, 1, None, false),
+        (Exit::Signal, 1, Some(s(51)), true),
+        // A migration can fail after a while.
+        (Exit::Error, 40, None, false),
+        (Exit::Error, 40, Some(s(60)), true),
+        (Exit::Error, 900, None, true),
+        (Exit::Error, 0, Some(s(60)), false),
+    ] {
+        let mut history = seen();
+        history.served_at = served_at;
+        let facts = daemon(Phase::Ended(End { exit, ran_for: s(ran_for), ..CRASH }));
+        assert_eq!(facts.has_come_up(s(50), &history, s(999)), expected, "{exit:?} {ran_for}");
+    }
 }
 
 #[test]
@@ -149,31 +147,6 @@ fn server_is_frozen_only_if_it_has_clients_in_its_queue_and_does_nothing() {
         (Activity { listener: Listener::Foreign, ..stuck() }, ListensElsewhere),
     ] {
         assert_eq!(daemon(Phase::Running(Some(activity))).state(&seen(), s(0)), state);
-        assert_eq!(may_restart(state, &seen(), &Circumstances::default()).is_ok(), state == Frozen);
-    }
-}
-
-#[test]
-fn approval_restarts_a_server_that_never_served_but_none_that_is_blocked() {
-    assert_eq!(may_restart(NeverServed, &seen(), &approved()), Ok(()));
-    assert_eq!(may_restart(Blocked, &seen(), &approved()), Err(Objection::State(Blocked)));
-}
-
-#[test]
-fn approval_covers_a_pending_edit_but_not_a_later_stop_or_recovery() {
-    let edited =
-        Circumstances { pending_edit: Some("/etc/a".to_owned()), ..Circumstances::default() };
-    assert_eq!(
-        may_restart(Frozen, &seen(), &edited),
-        Err(Objection::PendingEdit("/etc/a".to_owned()))
-    );
-    assert_eq!(may_start(Crashed, &seen(), &edited), Ok(()));
-    assert_eq!(
-        may_restart(Frozen, &seen(), &Circumstances { is_approved: true, ..edited }),
-        Ok(())
-    );
-    for state in [Stopped, Serving] {
-        assert_eq!(may_restart(state, &seen(), &approved()), Err(Objection::State(state)));
     }
 }
 
@@ -328,7 +301,6 @@ fn start_by_a_step_is_in_vain_until_it_serves() {
 #[test]
 fn database_is_started_again_only_after_its_disk_has_got_space() {
     let failed = End { exit: Exit::Error, ran_for: s(0), age: s(3_600), ..CRASH };
-    let around = Circumstances { down_for: failed.age, ..Circumstances::default() };
     for (space, started_by_step, is_started) in [
         (DataSpace::Freed, Some(s(50)), true),
         (DataSpace::Freed, None, false),
@@ -340,6 +312,6 @@ fn database_is_started_again_only_after_its_disk_has_got_space() {
         history.record(run(50, 0), 0, s(50));
         (history.space, history.started_by_step) = (space, started_by_step);
         let state = daemon(Phase::Ended(failed)).state(&history, s(3_650));
-        assert_eq!(may_start(state, &history, &around).is_ok(), is_started, "{space:?}");
+        assert_eq!(state == Crashed, is_started, "{space:?}");
     }
 }

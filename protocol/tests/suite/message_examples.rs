@@ -246,8 +246,6 @@ fn of_the_mesh(all: &mut Examples) {
         let (now, agent) = (driver.clock(2), &mut driver.host(2).agent);
         let edit = "nginx.service still runs, but would not start again: unknown directive \"gzipp\". The last file that changed is /etc/nginx/nginx.conf.";
         agent.warn_of_invalid_edit(now, edit);
-        let start = "nginx.service had crashed, and was started. The start has loaded /etc/nginx/nginx.conf, which had changed.";
-        agent.send_repair_note(now, IncidentId(7), start);
     });
 }
 

@@ -2,7 +2,7 @@
 //!
 //! The kernel shows the wait of a thread. It doesn't show which request the timer of an event loop belongs to.
 
-use crate::{progress::Sign, rules::timers::Timer};
+use crate::{reason_to_ask::Sign, rules::timers::Timer};
 use std::{collections::BTreeSet, time::Duration};
 
 /// A longer sleep is no pause within a request. Programs use it to park a thread.

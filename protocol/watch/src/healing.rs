@@ -1,11 +1,9 @@
-//! Decides whether a running service may be restarted without a question.
-//!
-//! It must serve no one, make no progress, and have no other cause. Whatever is unclear is a [`ReasonToAsk`], and people are asked.
+//! Says whether a running service fails all its clients, as far as checks and logs show that. The gate needs this proof.
 
 use crate::{
     deviation::{Deviation, LOADS_WITHIN, Signal},
-    progress::Sign,
-    requests::{ALL, GAVE_UP},
+    reason_to_ask::ReasonToAsk,
+    requests::{ALL, GAVE_UP, Tally},
     results::Results,
     rules::state::Service,
     sample::CheckKind,
@@ -18,7 +16,7 @@ use protocol::{
     },
 };
 use protocol_changes::internal::earlier;
-use std::{collections::BTreeMap, fmt, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 /// A failure so soon after a start is a failure of that start.
 const SERVED_FOR: Duration = Duration::from_secs(30);
@@ -32,14 +30,17 @@ const ANSWER_COUNTS_FOR: Duration = Duration::from_secs(3);
 /// A running service, as the host knows it right before a restart.
 #[derive(Debug, Clone, Default)]
 pub struct Suspect {
+    pub name: String,
+    /// In the history. Only that of a container differs from its name.
     pub key: String,
     pub started: Duration,
     /// It has taken a connection since its start.
     pub has_served: bool,
     /// All sites that it stands behind.
     pub sites: Vec<String>,
-    /// Their server, if that has no other backend.
+    /// Their server.
     pub proxy: Option<String>,
+    pub is_only_backend: bool,
     /// The check of its health address or of its container's health, if that is what has failed.
     pub probe: Option<Name>,
     pub keeps_data: bool,
@@ -50,67 +51,6 @@ pub struct Suspect {
 pub enum Stall {
     Errors,
     Silence,
-}
-
-/// Why a person has to decide. The text follows the name of the service.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ReasonToAsk {
-    /// More evidence is on its way.
-    NotYet,
-    MayServe,
-    Serves(String),
-    /// A page for maintenance looks like this.
-    AnswersOnPurpose,
-    NeverServed,
-    NeededHelp,
-    Logs,
-    Works(Sign),
-    Data,
-    Change,
-    Shortage,
-    Backend(String),
-    /// The next run of its check may already pass.
-    StartingBackend(String),
-    RunsOthers,
-    StartMayFail,
-    AsksFirst,
-}
-
-impl fmt::Display for ReasonToAsk {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::NotYet | Self::MayServe => "may still serve some of its clients",
-            Self::Serves(site) => return write!(f, "still serves {site}"),
-            Self::AnswersOnPurpose => "may give that answer on purpose",
-            Self::NeverServed => "has not worked since it was last started or reloaded",
-            Self::NeededHelp => "may need a person after a start, as it seems to have last time",
-            Self::Logs => "still logs its work",
-            Self::Works(Sign::Traced) => "is traced by a debugger",
-            Self::Works(Sign::Computes) => "still computes",
-            Self::Works(Sign::WaitsForServer) => "waits for another server",
-            Self::Works(Sign::TalksToServer | Sign::TalksForClient) => {
-                "still works with another server"
-            }
-            Self::Works(Sign::SendsToClient) => "still sends data to a client",
-            Self::Works(Sign::WaitsForDisk) => "waits for a disk",
-            Self::Works(Sign::WritesFile) => "still writes a file",
-            Self::Works(Sign::WaitsForTimer) => "waits for a timer",
-            Self::Works(Sign::WaitsForFileLock) => "waits for a locked file",
-            Self::Works(Sign::WritesData) => "still writes data",
-            Self::Works(Sign::HasHiddenWait) => "may only wait for a timer or for another server",
-            Self::Works(Sign::RunsPrograms) => "runs other programs",
-            Self::Data => "may be a database or a queue",
-            Self::Change => "may fail because of a change",
-            Self::Shortage => "lacks something that a restart can't bring back",
-            Self::Backend(name) => return write!(f, "needs {name}, which has a problem too"),
-            Self::StartingBackend(name) => {
-                return write!(f, "needs {name}, which is still starting");
-            }
-            Self::RunsOthers => "has other services, sessions or no main process",
-            Self::StartMayFail => "might not start again",
-            Self::AsksFirst => "is not frozen, and the mesh has ask_before_healing",
-        })
-    }
 }
 
 /// A stall, and when it has begun.
@@ -142,7 +82,8 @@ pub(crate) fn stall_of(
         at.is_some_and(|at| at > began + LOADS_WITHIN && now.mono < at + WORK_COUNTS_FOR)
     };
     // A proxy also serves files by itself, so only a majority of its answers speaks for its backend.
-    let proxy = suspect.proxy.as_ref().and_then(|it| services.get(it));
+    let proxy = suspect.proxy.as_ref().filter(|_| suspect.is_only_backend);
+    let proxy = proxy.and_then(|it| services.get(it));
     if own.is_some_and(|it| goes_on(it.recent.partly_served_at))
         || (stall == Stall::Errors && proxy.is_some_and(|it| goes_on(it.recent.mostly_served_at)))
     {
@@ -151,6 +92,29 @@ pub(crate) fn stall_of(
         Err(ReasonToAsk::Logs)
     } else {
         Ok(stall)
+    }
+}
+
+pub(crate) fn tally_of(
+    (services, results): (&BTreeMap<String, Service>, &Results),
+    suspect: &Suspect,
+    now: Now,
+) -> Tally {
+    let proxy = suspect.proxy.as_ref().filter(|it| **it != suspect.key);
+    let log = proxy.and_then(|it| services.get(it)).map(|it| &it.recent);
+    let visits =
+        suspect.sites.iter().filter_map(|url| Some(services.get(url)?.recent.tally.probes));
+    let probes = results.0.values().filter(|it| {
+        matches!(it.kind, CheckKind::Probe | CheckKind::Written) && it.service == suspect.name
+    });
+    let success_at = log.and_then(|it| it.success_at);
+    Tally {
+        probes: visits.chain(probes.map(|it| it.latest.runs)).fold(0, u32::wrapping_add),
+        has_new_success: success_at.is_some_and(|at| now.mono < at + WORK_COUNTS_FOR),
+        has_own_log: services
+            .get(&suspect.key)
+            .is_some_and(|it| it.recent.had_request_at.is_some()),
+        ..log.map(|it| it.tally).unwrap_or_default()
     }
 }
 

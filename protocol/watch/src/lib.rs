@@ -11,7 +11,8 @@
 //! - `results` follows the checks, and holds back doubtful all-clears. `outage` finds the failures that belong together.
 //! - `search` says where to look for the cause, and whose restart could help.
 //! - `repair` says which repair fits a cause, and `undo` whether an undo has helped.
-//! - `healing` says whether a restart needs no question. `progress` and `hanging_requests` find the signs of work.
+//! - `gate` decides about each start, restart and reload, or gives a `reason_to_ask`. `healing` has the proof that a service
+//!   fails all its clients. `progress`, `hanging_requests` and `traffic` find the signs of work.
 //! - `risks` finds the faults that a boot, a date or a full disk will show.
 //! - `past` remembers how earlier outages have ended.
 //! - `watch` has the entry, `Watch::handle(now, input)`.
@@ -20,6 +21,7 @@
 
 mod absence;
 mod deviation;
+pub mod gate;
 mod good_state;
 mod hanging_requests;
 mod healing;
@@ -29,6 +31,7 @@ mod logged;
 mod outage;
 mod past;
 mod progress;
+mod reason_to_ask;
 mod released;
 mod removal;
 mod repair;
@@ -42,6 +45,7 @@ mod service;
 mod swarm;
 #[cfg(test)]
 mod tests;
+mod traffic;
 mod undo;
 mod watch;
 
@@ -51,14 +55,16 @@ pub mod internal {
         absence::{ProgramFinding, UnitFinding, UnitLook, Unlisted},
         deviation::Client,
         hanging_requests::{Thread, Wait, Waits},
-        healing::{ReasonToAsk, Stall, Suspect},
+        healing::{Stall, Suspect},
         health::{Effect, Fault, Health},
         left_down::{DownLook, awaits_boot},
         logged::{Logged, Shape},
-        progress::{Look, Progress, Sign},
+        progress::{Look, Progress},
+        reason_to_ask::{ReasonToAsk, Sign},
         released::ReleasedService,
         removal::{Files, Removal, RemovalLook},
-        repair::{Evidence, fit_repair, fit_restart},
+        repair::{ChangeEvidence, fit_repair, fit_restart},
+        requests::Tally,
         results::Times,
         risks::{
             Ripening,
@@ -81,6 +87,7 @@ pub mod internal {
             trail::Dependency,
         },
         swarm::{SwarmTask, TaskState, judge_replicas},
+        traffic::Traffic,
         undo::{Decision, Harm, Proof, Recovery},
         watch::Watch,
     };

@@ -2,8 +2,11 @@
 
 use crate::{
     hanging_requests::{self, Waits},
-    healing::{ReasonToAsk, Stall},
+    healing::Stall,
+    reason_to_ask::{ReasonToAsk, Sign},
+    requests::Tally,
     rules::timers::Timer,
+    traffic::Traffic,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -13,6 +16,11 @@ use std::{
 
 /// The timers and the error messages of a server use less than this part of a core.
 const IDLE_PARTS: u32 = 50;
+/// A request can arrive in two parts. An upload takes so many looks.
+const UPLOAD_LOOKS_MIN: usize = 3;
+
+/// The address of the service, and that of its client.
+type Connection = (SocketAddr, SocketAddr);
 
 /// The processes of a service at one moment.
 #[derive(Debug, Default)]
@@ -28,7 +36,17 @@ pub struct Look {
     pub has_talked: bool,
     pub was_asked: bool,
     /// The connections of its clients, also those that have just ended.
-    pub clients: BTreeSet<(SocketAddr, SocketAddr)>,
+    pub clients: BTreeSet<Connection>,
+    /// Those of them that both sides have closed.
+    pub finished: BTreeSet<Connection>,
+    /// The open ones on which it has sent data since the look before, and those on which it has only got data.
+    pub answered: BTreeSet<Connection>,
+    pub receiving: BTreeSet<Connection>,
+    /// It listens on a Unix socket, and on no port.
+    pub has_unix_clients: bool,
+    /// The servers on other hosts that it has connected to, or that have sent data.
+    pub called: BTreeSet<SocketAddr>,
+    pub tally: Tally,
 }
 
 /// What its processes have done while the host has watched them.
@@ -40,26 +58,9 @@ pub struct Progress {
     pub signs: BTreeSet<Sign>,
     /// Healthy servers show these too, so they only count while requests hang.
     pub waits: BTreeSet<Sign>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Sign {
-    Traced,
-    /// It is ready to run, although it may get no processor.
-    Computes,
-    WaitsForServer,
-    TalksToServer,
-    /// It only talks to a server right after one of a few requests.
-    TalksForClient,
-    SendsToClient,
-    WaitsForDisk,
-    WritesFile,
-    WaitsForTimer,
-    RunsPrograms,
-    WaitsForFileLock,
-    WritesData,
-    /// The kernel doesn't show what its requests wait for, as in an event loop.
-    HasHiddenWait,
+    pub traffic: Traffic,
+    /// A server on another host. No one here can see whether that works.
+    pub called: Option<SocketAddr>,
 }
 
 impl Progress {
@@ -77,7 +78,12 @@ impl Progress {
         // Many requests could hide a job.
         let is_for_clients = 2 * steps().filter(was_asked).count() < looks.len()
             && steps().filter(|it| it.1.has_talked).all(|it| was_asked(&it));
+        let is_upload = |it: &Connection| {
+            looks.iter().filter(|look| look.receiving.contains(it)).count() >= UPLOAD_LOOKS_MIN
+                && looks.iter().all(|look| !look.answered.contains(it))
+        };
         let found = [
+            (Sign::ReceivesFromClient, looks.iter().flat_map(|it| &it.receiving).any(is_upload)),
             (
                 if is_for_clients { Sign::TalksForClient } else { Sign::TalksToServer },
                 steps().any(|it| it.1.has_talked),
@@ -100,7 +106,15 @@ impl Progress {
         });
         let waits =
             hanging_requests::explain(&Vec::from_iter(looks.iter().map(|it| &it.waits)), usual);
-        Self { observed_for, cpu_time: used.sum(), signs, waits }
+        let called = looks.iter().find_map(|it| it.called.first().copied());
+        Self {
+            observed_for,
+            cpu_time: used.sum(),
+            signs,
+            waits,
+            traffic: Traffic::of(looks),
+            called,
+        }
     }
 
     /// A process that `is_spent` has used up its descriptors or its memory. It then often spins.
@@ -112,6 +126,7 @@ impl Progress {
             // Its errors are data too, and a request can ask the database before it fails.
             Sign::SendsToClient | Sign::TalksForClient => stall == Stall::Silence,
             Sign::Traced
+            | Sign::ReceivesFromClient
             | Sign::WaitsForServer
             | Sign::TalksToServer
             | Sign::WaitsForDisk
@@ -122,6 +137,8 @@ impl Progress {
             | Sign::HasHiddenWait => true,
         };
         let waits = self.waits.iter().copied().filter(|_| stall == Stall::Silence && !is_spent);
-        signs.chain(waits).find(counts).map(ReasonToAsk::Works)
+        let traffic = (self.traffic != Traffic::Fails).then_some(ReasonToAsk::UnexplainedTraffic);
+        let work = signs.chain(waits).find(counts).map(ReasonToAsk::Works);
+        work.or(self.called.map(ReasonToAsk::CallsServer)).or(traffic)
     }
 }

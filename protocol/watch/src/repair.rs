@@ -1,6 +1,6 @@
-//! Decides whether a start or a restart can help, once the cause of a failure is known. `protocol::service` has the guards of each step.
+//! Decides whether a start or a restart can help, once the cause of a failure is known. The `gate` decides about each step.
 
-use crate::{healing::ReasonToAsk, search::restart::RestartFindings};
+use crate::{reason_to_ask::ReasonToAsk, search::restart::RestartFindings};
 use protocol::{
     document::spec::ProbeSpec,
     internal::{CheckDetails, ServiceStatus, SharedCause},
@@ -12,7 +12,7 @@ use std::time::Duration;
 const FIRST_RESULTS_WITHIN: Duration = Duration::from_secs(90);
 
 #[derive(Debug, Clone, Copy)]
-pub struct Evidence {
+pub struct ChangeEvidence {
     pub basis: Basis,
     pub has_differences: bool,
     /// A step has begun the latest run, and that run has never served.
@@ -22,7 +22,7 @@ pub struct Evidence {
 /// Rules out the start of a service that its own change has broken. Returns whether one result is then enough.
 pub fn fit_repair(
     details: &mut CheckDetails,
-    Evidence { basis, has_differences, was_begun_in_vain }: Evidence,
+    ChangeEvidence { basis, has_differences, was_begun_in_vain }: ChangeEvidence,
 ) -> bool {
     let is_own =
         matches!(&details.shared_cause, Some(SharedCause::Service(it)) if *it == details.service);
@@ -35,6 +35,7 @@ pub fn fit_repair(
         || (is(ServiceStatus::CannotStart) && (was_begun_in_vain || basis == Basis::Proof));
     details.is_broken_by_change =
         starts_fail && is_own && has_differences && basis > Basis::Nothing;
+    details.has_failed_start &= !details.is_broken_by_change;
     // A loop can end when a backend returns, but not if the service's own change has caused it.
     loops && details.is_broken_by_change
 }
@@ -56,5 +57,5 @@ pub fn fit_restart(
     // The step looks at a starting backend again.
     let fits =
         found.filter(|it| matches!(it.reason_to_ask, None | Some(ReasonToAsk::StartingBackend(_))));
-    details.restart_of = fits.map(|it| it.suspect.key.clone()).unwrap_or_default();
+    details.restart_of = fits.map(|it| it.suspect.name.clone()).unwrap_or_default();
 }

@@ -78,6 +78,21 @@ impl Requests {
     }
 }
 
+/// The sums of the watcher at one moment. Only their differences mean something.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Tally {
+    /// The requests of our own checks.
+    pub probes: u32,
+    /// The samples of the server of its sites, and the requests in that log. Ours are not among them.
+    pub samples: u32,
+    pub served: u32,
+    pub errors: u32,
+    /// That log has just had a success.
+    pub has_new_success: bool,
+    /// The service logs its requests itself, and the watcher has judged those.
+    pub has_own_log: bool,
+}
+
 /// It is stored, so it must never change.
 pub(crate) fn digest(text: &str) -> u32 {
     use sha2::{Digest, Sha256};

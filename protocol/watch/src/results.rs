@@ -61,6 +61,7 @@ pub(crate) struct Check {
 pub(crate) struct Latest {
     pub(crate) at: Option<Duration>,
     pub(crate) status: Option<ServiceStatus>,
+    pub(crate) runs: u32,
     pub(crate) failures_in_row: u32,
     /// Since when it is down, stopped or starting.
     pub(crate) interrupted_at: Option<Duration>,
@@ -89,7 +90,7 @@ impl Check {
         if latest.at.replace(now.mono).is_none() {
             latest.is_forgotten = result.incident.is_some() && self.outage.is_none();
         }
-        latest.status = result.status;
+        (latest.status, latest.runs) = (result.status, latest.runs.wrapping_add(1));
         latest.failures_in_row = if fails { latest.failures_in_row.saturating_add(1) } else { 0 };
         // A container that is gone won't return by itself, so it excuses no errors of others.
         let is_interrupted = !result.service.is_empty()

@@ -213,6 +213,7 @@ pub struct Visit {
     pub landing: Option<Landing>,
     pub words: Option<Shape>,
     pub took: Duration,
+    pub redirects: u32,
 }
 
 impl Visit {
@@ -227,6 +228,7 @@ impl Visit {
             landing: None,
             words: None,
             took: Duration::ZERO,
+            redirects: 0,
         }
     }
 }

@@ -3,10 +3,12 @@
 use crate::{
     deviation::Client,
     deviation::{LOADS_WITHIN, Signal},
-    healing::{self, ReasonToAsk, Stall, Suspect},
+    healing::{self, Stall, Suspect},
     health::Health,
     outage,
+    reason_to_ask::ReasonToAsk,
     released::ReleasedService,
+    requests::Tally,
     results::{Check, Results, Times},
     rules::{
         addresses, clients, settings,
@@ -496,6 +498,10 @@ impl Watch {
         now: Now,
     ) -> Result<Stall, ReasonToAsk> {
         healing::stall_of((&self.services, &self.checks), suspect, since, now)
+    }
+
+    pub fn tally_of(&self, suspect: &Suspect, now: Now) -> Tally {
+        healing::tally_of((&self.services, &self.checks), suspect, now)
     }
 
     /// The timers that its threads had while it served.

@@ -18,7 +18,7 @@ use protocol::{
     record::Trigger,
     types::verdict::Verdict,
 };
-use protocol_watch::internal::{Cause, Evidence, Input, fit_repair, fit_restart};
+use protocol_watch::internal::{Cause, ChangeEvidence, Input, fit_repair, fit_restart};
 use std::{
     sync::Arc,
     time::{Duration, Instant},
@@ -183,7 +183,7 @@ async fn add_cause(daemon: &Arc<Daemon>, check: &CheckSpec, symptom: Symptom, ju
         details.leftover = found.leftover.clone().unwrap_or_default();
         details.is_plain_edit = found.is_plain_edit;
         (details.edit, details.packages) = (found.edit, found.packages.clone());
-        let evidence = Evidence {
+        let evidence = ChangeEvidence {
             basis: found.basis,
             has_differences: !found.diagnosis.differences.is_empty(),
             was_begun_in_vain: services.was_begun_in_vain(&details.service),

@@ -1,7 +1,7 @@
 //! Looks for the risks of this host: for its report, for `hearten doctor` and `discover`, and before a restart.
 
 use super::{SCAN_EVERY, processor_ticks};
-use crate::{context::Daemon, steps::step_error::StepError};
+use crate::context::Daemon;
 use node_api::{
     Exit, Failure,
     internal::{RiskRow, RisksView},
@@ -89,13 +89,11 @@ pub(crate) async fn for_survey(daemon: &Daemon) -> Vec<Risk> {
     }
 }
 
-/// A service that doesn't work is better than one that can't start: a person can still look into it.
-pub(crate) async fn refuse_restart(daemon: &Daemon, name: &str) -> Result<(), StepError> {
+/// Why this service would not start again.
+pub(crate) async fn of_start(daemon: &Daemon, name: &str) -> Result<Option<String>, String> {
     let host = &daemon.host;
     record_now(&host.changes, &host.facts).await?;
     let found =
         Box::pin(host.risks.of_start((&host.changes, &host.facts), &policy(daemon), name)).await?;
-    found.map_or(Ok(()), |it| {
-        Err(StepError::declined(format!("{name} would not start again: {}", it.cause)))
-    })
+    Ok(found.map(|it| it.cause))
 }

@@ -1,21 +1,21 @@
-//! The parts of `hearten repair` that need no person: `heal`, and the limits of a standing approval.
+//! The parts of `hearten repair` around the gate: the service of a step that names none, and the undo of a standing approval.
 
 use super::step_error::StepError;
 use crate::{changes::diagnoses, checks::check_runner, context::Daemon};
 use node_host::{
+    changes::Explanation,
     checks::forget_page_errors,
-    internal::{Running, has_served_since, memory_hog, move_aside, unloaded_edit},
+    internal::{has_served_since, memory_hog, move_aside},
     services::uptime,
 };
 use protocol::{
     agent::{WorkOrder, output::Variables},
     document::spec::{CheckSpec, ProbeSpec},
-    internal::{RepairClaim, RepairKind, SharedCause, StandingApproval, may_heal},
+    internal::{RepairClaim, RepairKind, SharedCause, StandingApproval},
     record::Trigger,
-    service::{Circumstances, Objection, ServiceHistory, ServiceState},
     types::verdict::Verdict,
 };
-use protocol_watch::internal::{ReasonToAsk, TargetKind};
+use protocol_watch::internal::TargetKind;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -41,30 +41,9 @@ pub(super) async fn target(
         };
         hog.filter(was_named).map(|name| (TargetKind::Unit, name))
     } else {
-        diagnoses::find_restart(daemon, &check.name).await?.map(|it| (it.kind, it.suspect.key))
+        diagnoses::find_restart(daemon, &check.name).await?.map(|it| (it.kind, it.suspect.name))
     };
     found.ok_or(StepError::declined("no service on this host looks stuck"))
-}
-
-/// Refuses the restart of a service that may serve someone, or may be at work.
-pub(super) async fn confirm_uselessness(
-    daemon: &Daemon,
-    check: &CheckSpec,
-    (name, running): (&str, Running),
-    otherwise: &Objection,
-) -> Result<(), StepError> {
-    let declined = |why: &dyn std::fmt::Display| Err(StepError::spares(name, why));
-    if !may_heal(&daemon.agent()) {
-        return declined(&ReasonToAsk::AsksFirst);
-    }
-    let found = diagnoses::find_restart(daemon, &check.name).await?;
-    let Some(found) = found.filter(|it| it.suspect.key == name) else { return declined(otherwise) };
-    let probe = matches!(check.probe, ProbeSpec::Http(_) | ProbeSpec::Container(_))
-        .then(|| check.name.clone());
-    match running.reason_to_ask(&daemon.host.facts, found, probe).await? {
-        Some(reason_to_ask) => declined(&reason_to_ask),
-        None => refuse_edit(daemon, name).await,
-    }
 }
 
 /// Only for the file that the host has reported, and only if it is still in the way. Returns a sentence about it.
@@ -85,17 +64,6 @@ pub(super) async fn move_leftover(
     Ok(Some(format!("moved {reported} to {}", kept.display())))
 }
 
-pub(super) async fn refuse_edit(daemon: &Daemon, name: &str) -> Result<(), StepError> {
-    match unloaded_edit(&daemon.host.changes, &daemon.host.facts, name).await? {
-        Some(path) => Err(would_load(name, &path)),
-        None => Ok(()),
-    }
-}
-
-pub(super) fn would_load(name: &str, path: &str) -> StepError {
-    StepError::declined(format!("{name} would then load the change of {path}"))
-}
-
 /// Ends when the check passes or the service has a client, so that a slow start wakes no one.
 pub(super) async fn await_start(daemon: &Daemon, (check, variables): &Check, name: &str) {
     let (facts, began, deadline) = (&daemon.host.facts, uptime(), Instant::now() + STARTS_WITHIN);
@@ -113,36 +81,16 @@ pub(super) async fn await_start(daemon: &Daemon, (check, variables): &Check, nam
     daemon.shutdown.cancel_commands.run_until_cancelled(Box::pin(waiting)).await;
 }
 
-/// No one has seen this question. So the approval must name the service, and covers nothing that a person may have wanted.
-pub(super) fn check_covered_restart(
-    approvals: &[StandingApproval],
-    name: &str,
-    (state, is_stopped): (ServiceState, bool),
-    (history, around): (&ServiceHistory, &Circumstances),
-) -> Result<(), StepError> {
-    let claim = RepairClaim {
-        service: name.to_owned(),
-        repair: RepairKind::Restart,
-        edit: None,
-        prevents_start: false,
-    };
-    if !approvals.iter().any(|it| it.covers(&claim)) {
-        return Err(StepError::declined(format!("no standing approval covers {name}")));
-    }
-    protocol::internal::may_use_standing_approval(state, is_stopped, history, around)
-        .map_err(|objection| StepError::spares(name, objection))
-}
-
 /// The difference that one of these approvals lets this host take back now.
 pub(super) async fn covered_undo(
     daemon: &Daemon,
     approvals: &[StandingApproval],
     check: &CheckSpec,
-) -> Result<String, StepError> {
+) -> Result<(String, Explanation), StepError> {
     let found = diagnoses::investigate_check(daemon, &check.name).await?.unwrap_or_default();
     let details = daemon.agent().view().details(daemon.me, &check.name);
     let claim = RepairClaim {
-        service: match found.shared_cause {
+        service: match found.shared_cause.clone() {
             Some(SharedCause::Service(owner)) => owner,
             Some(SharedCause::Disk(_)) | None => details.service,
         },
@@ -152,6 +100,6 @@ pub(super) async fn covered_undo(
     };
     let edit =
         found.edit.filter(|_| found.is_plain_edit && approvals.iter().any(|it| it.covers(&claim)));
-    edit.map(|it| it.to_string())
+    edit.map(|it| (it.to_string(), found))
         .ok_or(StepError::declined("no standing approval covers this change"))
 }

@@ -1,7 +1,7 @@
 //! Executes the steps of runbooks.
 //!
 //! - `run_step` executes one attempt. `run_plugin` and `service_steps` do so for plugins and recipes.
-//! - `healing` has the parts of `hearten repair` that need no person, and `step_error` the ways in which it fails.
+//! - `healing` has the parts of `hearten repair` around its gate, and `step_error` the ways in which it fails.
 //! - `supervised_steps` outlive the agent, and `step_output` finds what they have printed.
 //! - `replacement_token` lets a new machine join in place of a host.
 //! - `local_pause` keeps the pauses of this host, and `pause_holders` who has asked for them.

@@ -20,11 +20,6 @@ impl StepError {
         Self::Declined { reason: reason.to_string(), log: None }
     }
 
-    /// The `objection` follows the name of the service.
-    pub(crate) fn spares(service: &str, objection: impl Display) -> Self {
-        Self::declined(format_args!("{service} {objection}"))
-    }
-
     /// The outcome and the output of the step.
     pub(crate) fn into_report(self) -> (Outcome, String) {
         match self {

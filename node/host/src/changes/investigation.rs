@@ -135,27 +135,6 @@ impl Investigation {
         run_blocking(find).await.map_err(|error| error.to_string())
     }
 
-    /// A file that a restart of this service would load, and that has changed since it was last loaded.
-    pub(super) async fn unloaded_edit(
-        self,
-        facts: &Facts,
-        name: &str,
-    ) -> Result<Option<String>, String> {
-        let found =
-            self.look_at(facts, name).await.ok_or(format!("the state of {name} is unknown"))?;
-        // With its new address in the list of hosts, it only finds its backend again.
-        let hosts = Undo { path: "/etc/hosts".to_owned(), good: None, replaced: None };
-        let as_if_down = ServiceNow { down_since: Some(found.loaded_at), ..found };
-        let find = move || {
-            other_edit(
-                (&self.history, &self.services, &Lookup(&self.store, &self.services)),
-                &[as_if_down],
-                &[hosts],
-            )
-        };
-        run_blocking(find).await.map_err(|error| error.to_string())
-    }
-
     pub(super) fn search<'a>(&'a self, sites: &'a [SiteRoute]) -> Search<'a> {
         let Symptom { check, summary, service, .. } = &self.symptom;
         let (services, passed_at) = (&self.services, self.passed_at);
@@ -238,7 +217,7 @@ impl Investigation {
                 search.restart(&involved, (&causes, &conditions), &HostLookups(containers));
             // If no change explains the failure, the service may have lost its server.
             let mentioned = search
-                .only_server(&involved, restart.as_ref().map(|it| &it.suspect.key))
+                .only_server(&involved, restart.as_ref().map(|it| &it.suspect.name))
                 .filter(|_| findings.diagnosis.differences.is_empty() && full.is_none());
             Explanation {
                 restart,

@@ -18,6 +18,7 @@ use crate::{
     system::{Facts, service_memory::wall_clock},
 };
 use node_disk::blocking::run_blocking;
+use protocol::service::{End, Exit, Phase};
 use protocol_changes::{Service, ServiceNow};
 use protocol_watch::internal::{LogText, LogTimes, SiteRoute};
 use std::time::Duration;
@@ -31,12 +32,18 @@ const ORDERS_WITHIN: Duration = Duration::from_secs(300);
 struct Managed {
     down_for: Option<Duration>,
     loaded_for: Duration,
+    /// A signal has ended a run that had come up, and no start has followed. So it has loaded no later change.
+    was_killed: bool,
     members: Option<Members>,
     /// The process that writes the logs of a program.
     manager: Option<i32>,
     logged: LogText,
     /// The time from the boot until someone has stopped it.
     stopped: Option<Duration>,
+}
+
+fn was_killed(end: End) -> bool {
+    end.is_failure() && end.exit == Exit::Signal && end.ran_for >= RUNS_FOR
 }
 
 impl Investigation {
@@ -78,12 +85,16 @@ impl Investigation {
         let is_down =
             loops || !matches!(state.active_state, ActiveState::Active | ActiveState::Reloading);
         let loaded_for = uptime().saturating_sub(loaded(&facts.places().proc, &state));
+        let history = facts.services().get(name);
+        let was_killed = !loops && state.final_end_after(history.ending).is_some_and(was_killed);
+        let good_for = uptime().saturating_sub(history.loaded.unwrap_or(state.active_enter));
         // Its other processes are programs, sessions or jobs.
         let has_guests =
             state.main_pid != 0 && (state.spares_children() || self.has_programs(name));
         Some(Managed {
             down_for: is_down.then_some(loaded_for),
-            loaded_for,
+            loaded_for: if was_killed { good_for } else { loaded_for },
+            was_killed,
             members: Some(if has_guests {
                 Members::One(state.main_pid)
             } else {
@@ -125,6 +136,7 @@ impl Investigation {
         let members = found.program.runs().then(|| found.members());
         Some(Managed {
             down_for: is_down.then_some(ended_for),
+            was_killed: matches!(found.facts.phase, Phase::Ended(end) if was_killed(end)),
             loaded_for,
             members,
             manager: Some(found.manager.pid),
@@ -145,8 +157,19 @@ impl Investigation {
         let loops = history.crash_loop(uptime()).is_some();
         let was_stopped = container.has_ended() && history.was_stopped == Some(true);
         let is_down = loops || container.details.state.status != "running";
+        let end = End {
+            was_requested: history.was_stopped,
+            exit: Exit::of_code(container.details.state.exit_code),
+            ran_for: started.saturating_sub(finished),
+            was_retried: loops,
+            age: finished,
+        };
         Some(Managed {
             down_for: is_down.then_some(finished),
+            was_killed: container.has_ended()
+                && !loops
+                && !container.details.has_failed_start()
+                && was_killed(end),
             loaded_for: started,
             members: (!is_down).then_some(Members::Container(container.details.state.pid)),
             manager: None,
@@ -165,7 +188,8 @@ impl Investigation {
         } else {
             (self.of_container(facts, name, &service).await, service.manager.as_deref())
         };
-        let Managed { down_for, loaded_for, members, manager, mut logged, stopped } = managed?;
+        let Managed { down_for, loaded_for, was_killed, members, manager, mut logged, stopped } =
+            managed?;
         let job = match stopped {
             Some(at) if self.symptom.service.as_deref() != Some(name) => {
                 stopping_job(facts, name, at).await
@@ -207,7 +231,8 @@ impl Investigation {
         });
         self.logs.lock().insert(name.to_owned(), logged);
         self.pids.lock().insert(name.to_owned(), pids);
-        let loaded_at = if down_for.is_some() { wall_clock() } else { before_now(loaded_for) };
+        let loaded_at =
+            if down_for.is_some() && !was_killed { wall_clock() } else { before_now(loaded_for) };
         let (name, down_since) = (name.to_owned(), down_for.map(before_now));
         Some(ServiceNow {
             waiting: job.map(|job| format!("{name} was stopped, {job}")),

@@ -19,6 +19,7 @@
 //!   `replacement` swaps a container, and `package_keeper` keeps the `package_files` for dpkg.
 //! - `updates` asks apt and dnf what they would install, and keeps held versions from unattended-upgrades.
 //!   `loaded_code` says whether the services run the new versions.
+//! - `unloaded` finds what the next start of a service would load for the first time.
 //! - `description` has what the page of a service shows.
 //! - `risks` looks for the faults that only a restart, a reboot or time will show.
 //! - `access` keeps other users from directing any of this.
@@ -70,11 +71,12 @@ pub(crate) mod risks;
 mod roots;
 mod scan;
 mod service_files;
-mod site_routes;
+pub(crate) mod site_routes;
 mod store;
 #[cfg(test)]
 mod tests;
 mod touches;
+mod unloaded;
 pub mod updates;
 mod waits;
 mod watcher;
@@ -131,6 +133,8 @@ pub fn age_of(at: Timestamp) -> Duration {
 }
 
 pub(crate) mod internal {
+    pub use super::unloaded::unloaded_edit;
+
     /// Call it before people are asked, so that their answer also works after a restart.
     pub async fn save_explanations(changes: &crate::changes::Changes) -> Result<(), String> {
         changes.save_incidents().await
@@ -151,17 +155,6 @@ pub(crate) mod internal {
         let runs = changes.runs.lock().clone();
         investigation.for_client(facts, port, since, &runs).await
     }
-
-    /// A file that a restart of this service would load, and that has changed since it was last loaded.
-    pub async fn unloaded_edit(
-        changes: &crate::changes::Changes,
-        facts: &super::Facts,
-        service: &str,
-    ) -> Result<Option<String>, String> {
-        let now = super::wall_clock();
-        let times = super::Times { passed_at: now, failed_at: now, ..super::Times::default() };
-        changes.investigation(facts, times).await?.unloaded_edit(facts, service).await
-    }
 }
 
 #[derive(Debug)]
@@ -174,8 +167,8 @@ pub struct Changes {
     check_times: Mutex<CheckTimes>,
     /// Held while the incidents are written.
     saving: Arc<tokio::sync::Mutex<()>>,
-    /// The servers that each service uses. This is a copy, because a check must not wait for a scan.
-    servers: Mutex<BTreeMap<String, BTreeSet<Server>>>,
+    /// A copy of those in the recorder, because neither a check nor a start may wait for a scan.
+    known_services: Mutex<Services>,
     /// The time of the latest edit that was tested, for each service.
     tested: Mutex<BTreeMap<String, Timestamp>>,
     runs: Mutex<Runs>,
@@ -194,15 +187,16 @@ impl Changes {
         if let Err(error) = restore::finish(&store) {
             tracing::error!(%error, "an interrupted undo could not be completed; `changes/undone` has both versions");
         }
+        let recorder = Recorder::open(&store, "/etc");
         Self {
-            recorder: Arc::new(Recorder::open(&store, "/etc").into()),
+            known_services: recorder.services.clone().into(),
+            recorder: Arc::new(recorder.into()),
             incidents: Mutex::new(store.load(INCIDENTS)),
             check_times: Mutex::default(),
             saving: Arc::default(),
             store,
             private,
             texts: tokio::sync::Mutex::default(),
-            servers: Mutex::default(),
             tested: Mutex::default(),
             runs: Mutex::default(),
             timeline: Mutex::default(),
@@ -251,8 +245,7 @@ impl Changes {
             for (name, run) in given {
                 self.runs.lock().record(&name, run);
             }
-            *self.servers.lock() =
-                services.iter().map(|(name, one)| (name.clone(), one.servers())).collect();
+            self.known_services.lock().clone_from(&services);
         }
         if services.is_empty() {
             return Ok(None);
@@ -501,7 +494,11 @@ impl Changes {
     }
 
     pub fn servers_of(&self, service: &str) -> BTreeSet<Server> {
-        self.servers.lock().get(service).cloned().unwrap_or_default()
+        self.known_services.lock().get(service).map(|it| it.servers()).unwrap_or_default()
+    }
+
+    fn known_service(&self, name: &str) -> Option<protocol_changes::Service> {
+        self.known_services.lock().get(name).cloned()
     }
 
     /// The cause that was last reported for this incident.

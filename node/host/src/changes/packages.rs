@@ -38,6 +38,23 @@ pub(super) fn files_of(package: &str) -> Vec<String> {
     list.lines().map(str::to_owned).collect()
 }
 
+/// The package of one of these files, if dpkg has begun to install it, and has not finished. This call blocks.
+pub(super) fn unconfigured(paths: &[&String]) -> Result<Option<String>, String> {
+    if paths.is_empty() || !Path::new(LISTS).exists() {
+        return Ok(None);
+    }
+    let query = ["dpkg-query", "--show", "--showformat=${db:Status-Status} ${Package}\n"];
+    let all = Writer::Agent.output(PLAN_SECONDS, &query).map_err(|error| error.to_string())?;
+    let unfinished = all.lines().filter_map(|it| it.split_once(' '));
+    let mut unfinished = unfinished
+        .filter(|(status, _)| ["half-installed", "unpacked", "half-configured"].contains(status));
+    // A package may know /usr/lib as /lib.
+    let is_among = |file: &String| {
+        paths.iter().any(|it| it.trim_start_matches("/usr") == file.trim_start_matches("/usr"))
+    };
+    Ok(unfinished.find(|(_, name)| files_of(name).iter().any(is_among)).map(|it| it.1.to_owned()))
+}
+
 /// Whether the file is as a package of dpkg has installed it. This call blocks.
 pub(crate) fn is_as_shipped(path: &str) -> bool {
     let dpkg = |verb: &str, what: &str| {

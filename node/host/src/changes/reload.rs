@@ -17,9 +17,10 @@ use node_disk::blocking::run_blocking;
 use protocol::{
     document::command::Command,
     explain::cause,
-    service::{Circumstances, Phase, ServiceHistory, ServiceState, may_start},
+    service::{Phase, ServiceHistory, ServiceState},
 };
 use protocol_changes::{Kind, Role, Service, Undo, log_lines};
+use protocol_watch::gate::is_untouchable;
 use std::{
     path::Path,
     time::{Duration, SystemTime},
@@ -148,9 +149,7 @@ pub(super) async fn load(
     // An approval about other files must not start a database that a replica may have replaced.
     let is_approved =
         has_package || restored.iter().any(|undo| service.role_of(&undo.path).is_some());
-    let around = Circumstances { is_approved, ..Circumstances::default() };
-    let may_run =
-        |history: &ServiceHistory| may_start(ServiceState::Crashed, history, &around).is_ok();
+    let may_run = |history: &ServiceHistory| is_approved || !history.may_have_replicas();
     if programs::is_program(name) {
         return load_program(facts, name, role.is_some(), may_run).await;
     } else if service.is_container && service.manager.is_some() {
@@ -175,7 +174,7 @@ pub(super) async fn load(
     let unit = UnitService::read(facts, name, true).await?;
     let state = unit.facts.state(&unit.history, uptime());
     let runs = state == ServiceState::Serving;
-    if is_left_alone(state, &unit.history) || !may_run(&unit.history) || (runs && role.is_none()) {
+    if is_left_alone(state) || !may_run(&unit.history) || (runs && role.is_none()) {
         return Ok(None);
     }
     // A test may need the folders that only exist while its unit runs. The start of any other unit is its test.
@@ -199,10 +198,9 @@ pub(super) async fn load(
     Ok(Some(format!("{verb}ed {name}")))
 }
 
-fn is_left_alone(state: ServiceState, history: &ServiceHistory) -> bool {
-    let approved = Circumstances { is_approved: true, ..Circumstances::default() };
+fn is_left_alone(state: ServiceState) -> bool {
     matches!(state, ServiceState::Stopped | ServiceState::Disabled | ServiceState::FailedJob)
-        || (state != ServiceState::Starting && may_start(state, history, &approved).is_err())
+        || (state != ServiceState::Starting && is_untouchable(state))
 }
 
 async fn load_program(
@@ -219,7 +217,7 @@ async fn load_program(
     };
     let (state, history) = (found.state(), &found.history);
     let is_well = matches!(state, ServiceState::Serving | ServiceState::Starting);
-    if is_left_alone(state, history) || !may_run(history) || (is_well && !has_restored_file) {
+    if is_left_alone(state) || !may_run(history) || (is_well && !has_restored_file) {
         return Ok(None);
     }
     match found.start().await {

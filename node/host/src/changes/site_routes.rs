@@ -8,7 +8,7 @@ use protocol_watch::internal::{Backend, Lookups, ServerKind, SiteRoute};
 use std::net::{IpAddr, UdpSocket};
 
 /// This call blocks.
-pub(super) fn route_of(site: &Site) -> SiteRoute {
+pub(crate) fn route_of(site: &Site) -> SiteRoute {
     let backend = |target: &Target| match target.clone() {
         Target::Unix(path) => Backend::Socket(path.canonicalize().unwrap_or(path)),
         Target::Tcp { host, port } => Backend::Tcp { host, port },

@@ -37,7 +37,7 @@ pub(super) async fn list(
     } else if let ProbeSpec::Work(_) = items.probe {
         ("services", super::work::candidates(facts).await?)
     } else if let ProbeSpec::Program(_) = items.probe {
-        let (names, left_out) = programs::names(facts).await?;
+        let (names, left_out) = programs::names(facts, &[items.pattern]).await?;
         problems = left_out.iter().map(|problem| format!("; not watched: {problem}")).collect();
         ("programs", names)
     } else if let ProbeSpec::Site(_) = items.probe {

@@ -70,7 +70,7 @@ pub(super) async fn visit(
         .map_err(|error| error.to_string())?;
     let client = client.resolve(start.host_str().unwrap_or_default(), site.address).build();
     let client = client.map_err(|error| root_cause(&error))?;
-    let (response, loops) = match timeout(within, follow(&client, start.clone())).await {
+    let (response, loops, redirects) = match timeout(within, follow(&client, start.clone())).await {
         Ok(Ok(last)) => last,
         Ok(Err(error)) => {
             return Ok(Visit::plain(
@@ -102,6 +102,7 @@ pub(super) async fn visit(
         landing: None,
         words: None,
         took: Duration::ZERO,
+        redirects,
     };
     if status == StatusCode::OK {
         (visit.is_whole, visit.flaw) =
@@ -154,8 +155,8 @@ fn leads_to_loopback(response: &Response) -> bool {
         && !is_loopback(response.url())
 }
 
-/// Also returns whether the redirects form a loop. With a cookie, a browser may get further than we do.
-async fn follow(client: &Client, mut url: Url) -> reqwest::Result<(Response, bool)> {
+/// Also returns whether the redirects form a loop, and their number. With a cookie, a browser may get further than we do.
+async fn follow(client: &Client, mut url: Url) -> reqwest::Result<(Response, bool, u32)> {
     let (mut visited, mut has_cookie) = (Vec::new(), false);
     loop {
         let response = client.get(url.clone()).send().await?;
@@ -170,7 +171,10 @@ async fn follow(client: &Client, mut url: Url) -> reqwest::Result<(Response, boo
                 discard(response);
                 url = to;
             }
-            last => return Ok((response, last.is_some() && !has_cookie)),
+            last => {
+                let redirects = (visited.len() - 1).try_into().unwrap_or(u32::MAX);
+                return Ok((response, last.is_some() && !has_cookie, redirects));
+            }
         }
     }
 }

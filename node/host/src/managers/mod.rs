@@ -3,9 +3,10 @@
 //! A manager translates its reports into `protocol::service::ServiceFacts`, and leaves the judgment to that module.
 //!
 //! supervisord, pm2 and the systemd of a user each report a list of `program`. `programs` finds these managers, and
-//! `program_service` adds the history.
+//! `program_service` adds the history. `ownership` leaves out the private programs of users.
 
 pub(crate) mod engines;
+mod ownership;
 mod pm2;
 pub(crate) mod program;
 pub(crate) mod program_service;

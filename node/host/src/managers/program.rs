@@ -1,6 +1,9 @@
 //! A program, as supervisord, pm2 or the systemd of a user reports it.
 
-use crate::system::service_memory::{uptime, wall_clock};
+use crate::{
+    services::members::Members,
+    system::service_memory::{uptime, wall_clock},
+};
 use protocol::{
     service::{End, Exit, Phase, Purpose, ServiceFacts, ServiceRun},
     types::time::Timestamp,
@@ -28,6 +31,8 @@ pub(crate) struct Program {
     pub(super) cgroup: Option<String>,
     /// Whether its stop is worth a warning.
     pub(super) should_run: bool,
+    /// As with `autorestart=false`.
+    pub(crate) forbids_restart: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -110,7 +115,12 @@ impl Program {
             pid,
             cgroup: None,
             should_run: true,
+            forbids_restart: false,
         }
+    }
+
+    pub(super) fn members(&self) -> Members {
+        self.cgroup.clone().map_or(Members::Tree(self.pid), Members::Cgroup)
     }
 
     pub(crate) const fn runs(&self) -> bool {

@@ -6,17 +6,16 @@ use super::{
 };
 use crate::{
     services::{
-        activity, configuration, databases,
+        activity, databases,
         listeners::UnitSockets,
         members::{self, Members},
     },
     system::{Facts, service_memory::uptime},
 };
 use node_disk::blocking::run_blocking;
-use protocol::service::{
-    Activity, Circumstances, Phase, ServiceFacts, ServiceHistory, ServiceRun, ServiceState,
-};
-use std::{net::Ipv4Addr, path::Path, sync::Arc, time::SystemTime};
+use protocol::service::{Activity, Phase, ServiceFacts, ServiceHistory, ServiceRun, ServiceState};
+use protocol_watch::gate::Rival;
+use std::{net::Ipv4Addr, sync::Arc};
 
 #[derive(Debug)]
 pub struct ProgramService {
@@ -24,7 +23,7 @@ pub struct ProgramService {
     pub history: ServiceHistory,
     pub(crate) program: Program,
     pub(crate) manager: Arc<Manager>,
-    name: String,
+    pub(crate) name: String,
     host: Facts,
 }
 
@@ -95,7 +94,7 @@ impl ProgramService {
     }
 
     pub(crate) fn members(&self) -> Members {
-        self.program.cgroup.clone().map_or(Members::Tree(self.program.pid), Members::Cgroup)
+        self.program.members()
     }
 
     /// Watches its processes for a moment, and reads it again afterward.
@@ -129,28 +128,8 @@ impl ProgramService {
         Ok(later)
     }
 
-    /// Adds the units in the way of its start, and a changed file that its command names.
-    pub async fn add_obstacles(&self, around: &mut Circumstances) -> Result<(), String> {
-        self.manager
-            .add_related_units(&self.program, around)
-            .await
-            .map_err(|error| error.to_string())?;
-        let (proc, pid) = (self.host.places().proc.clone(), self.program.pid);
-        let since = SystemTime::now() - uptime().saturating_sub(self.program.run.started);
-        let search = run_blocking(move || {
-            let written = Vec::from_iter(members::written_files(&proc, pid));
-            let folder = proc.join(format!("{pid}/cwd")).read_link().unwrap_or_default();
-            let is_edited = |path: &Path| {
-                path.metadata()
-                    .is_ok_and(|file| file.is_file() && configuration::changed_at(&file) > since)
-            };
-            let command = members::text(&proc, pid, "cmdline");
-            let mut paths = command.split(['\0', ' ', '=']).map(|word| folder.join(word));
-            paths.find(|path| is_edited(path) && !written.contains(path))
-        });
-        around.pending_edit =
-            search.await.map_err(|error| error.to_string())?.map(|path| path.display().to_string());
-        Ok(())
+    pub(crate) async fn rival(&self) -> Result<Option<Rival>, String> {
+        self.manager.rival(&self.program).await.map_err(|error| error.to_string())
     }
 
     /// Restarts it if it runs.

@@ -3,7 +3,7 @@
 //! The name of a program begins with that of its manager: `supervisord/web`, `pm2/anna/api`, `systemd/anna/bot.service`.
 
 use super::{
-    pm2,
+    ownership, pm2,
     program::{ManagerError, PROGRAMS_MAX, Program},
     supervisord,
     systemd::{Systemd, users},
@@ -14,8 +14,8 @@ use crate::system::{
     processes::{self, Process},
     sockets,
 };
-use protocol::service::{Circumstances, Phase};
-use protocol_watch::internal::BootGap;
+use protocol::service::Phase;
+use protocol_watch::{gate::Rival, internal::BootGap};
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
@@ -103,22 +103,54 @@ pub(crate) async fn manager_in(facts: &Facts, unit: &str) -> Result<Option<i32>,
     Ok(managers(facts).await?.iter().find(is_there).map(|one| one.pid))
 }
 
-/// The names of all programs, and a line for each manager that can't be asked.
-pub(crate) async fn names(facts: &Facts) -> Result<(Vec<String>, Vec<String>), String> {
+/// The names of the programs of the host, and a line for each manager that is left out. `patterns` are those of root's checks.
+pub(crate) async fn names(
+    facts: &Facts,
+    patterns: &[&str],
+) -> Result<(Vec<String>, Vec<String>), String> {
     let (all, mut names, mut problems) = (managers(facts).await?, BTreeSet::new(), Vec::new());
     let answers = futures::future::join_all(all.iter().map(|one| one.programs(facts, false))).await;
+    let is_granted = |manager: &str| {
+        ownership::user_in(manager).is_none_or(|it| ownership::is_named(it, patterns))
+    };
+    // It stays one of the host while it is down.
+    let has_served = |name: &String| facts.services().get(name).expected.serves_host;
     for (manager, answer) in all.iter().zip(answers) {
-        if let Err(why) = &answer {
-            problems.push(format!("the programs of {}: {why}", manager.name));
+        let programs = match answer {
+            Ok(programs) => programs,
+            Err(why) => {
+                problems.push(format!("the programs of {}: {why}", manager.name));
+                continue;
+            }
+        };
+        let mut own = Vec::from_iter(programs.iter().map(|one| manager.name_of(one)));
+        if !is_granted(&manager.name) && !own.iter().all(has_served) {
+            let serves = ownership::serves_host(facts, manager, &programs).await?;
+            for name in own.iter().filter(|it| !has_served(it)) {
+                if serves {
+                    facts.services().expect(name, |it| it.serves_host = true);
+                } else if !manager.has_checks.load(Ordering::Relaxed)
+                    && facts.services().get(name).expected.should_run
+                {
+                    facts.services().expect(name, |it| it.should_run = false);
+                }
+            }
+            own.retain(has_served);
+            problems.extend(
+                (!serves).then(|| format!("the programs of {}, which serve no site", manager.name)),
+            );
         }
-        for name in answer.iter().flat_map(|all| all.iter()).map(|one| manager.name_of(one)) {
+        for name in own {
             if let Some(name) = names.replace(name) {
                 problems.push(format!("a second program with the name {name}"));
             }
         }
     }
     // Their manager may be gone.
-    names.extend(watched(facts));
+    let is_of_host = |name: &String| {
+        name.rsplit_once('/').is_some_and(|(manager, _)| is_granted(manager)) || has_served(name)
+    };
+    names.extend(watched(facts).into_iter().filter(is_of_host));
     Ok((names.into_iter().collect(), problems))
 }
 
@@ -284,13 +316,9 @@ impl Manager {
         self.has_checks.store(true, Ordering::Relaxed);
     }
 
-    pub(super) async fn add_related_units(
-        &self,
-        program: &Program,
-        around: &mut Circumstances,
-    ) -> Result<(), ManagerError> {
-        let Client::User(systemd) = &self.client else { return Ok(()) };
-        users::add_related_units(systemd, program, around).await
+    pub(super) async fn rival(&self, program: &Program) -> Result<Option<Rival>, ManagerError> {
+        let Client::User(systemd) = &self.client else { return Ok(None) };
+        users::rival(systemd, program).await
     }
 
     /// Restarts it if it runs.

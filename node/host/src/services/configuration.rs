@@ -28,10 +28,13 @@ const NEVER_LOADED: [&str; 9] = [
 
 const INCLUDES: [&str; 4] = ["include", "includeoptional", "include_dir", "import"];
 
-/// Returns a changed file, or else a folder in which one was added or removed. This call blocks.
-pub(crate) fn changed(patterns: &[String], since: SystemTime) -> Result<Option<PathBuf>, String> {
+/// The changed files and links, and the folders in which one was added or removed. This call blocks.
+pub(crate) fn changed(
+    patterns: &[String],
+    since: SystemTime,
+) -> Result<Vec<(PathBuf, fs::Metadata)>, String> {
     let mut open: Vec<PathBuf> = patterns.iter().flat_map(|pattern| expanded(pattern)).collect();
-    let (mut visited, mut folder) = (BTreeSet::new(), None);
+    let (mut visited, mut found) = (BTreeSet::new(), Vec::new());
     let is_new = |file: &fs::Metadata| changed_at(file) > since;
     while let Some(path) = open.pop() {
         let (Ok(link), Ok(file)) = (path.symlink_metadata(), path.metadata()) else { continue };
@@ -44,18 +47,19 @@ pub(crate) fn changed(patterns: &[String], since: SystemTime) -> Result<Option<P
         if is_data || NEVER_LOADED.iter().any(|end| path.to_string_lossy().ends_with(end)) {
             continue;
         }
-        if file.is_file() && (is_new(&link) || is_new(&file)) {
-            return Ok(Some(path));
+        if file.is_file() && link.is_symlink() && is_new(&link) {
+            found.push((path.clone(), link));
         }
         if visited.len() == PATHS_MAX {
             return Err(format!("its configuration has more than {PATHS_MAX} files"));
         }
-        if !visited.insert(real) {
+        if !visited.insert(real.clone()) {
             continue;
+        } else if is_new(&file) && (file.is_file() || file.is_dir()) {
+            found.push((real, file.clone()));
         }
         if file.is_dir() {
             open.extend(fs::read_dir(&path).map_err(failed)?.flatten().map(|entry| entry.path()));
-            folder = folder.or(is_new(&file).then_some(path));
         } else if file.is_file() && (1..=TEXT_BYTES_MAX).contains(&file.len()) {
             let bytes = fs::read(&path).map_err(failed)?;
             let parent = path.parent().unwrap_or(Path::new("/"));
@@ -64,7 +68,7 @@ pub(crate) fn changed(patterns: &[String], since: SystemTime) -> Result<Option<P
             }
         }
     }
-    Ok(folder)
+    Ok(found)
 }
 
 pub(crate) fn changed_at(file: &fs::Metadata) -> SystemTime {
@@ -98,7 +102,7 @@ mod tests {
             ("cat etc/main >/dev/null; echo a >etc/.main.swp; echo a >app/other", None),
             ("echo a >>etc/main", Some("etc/main")),
             ("cp -p app/other etc/main", Some("etc/main")),
-            ("echo a >app/linked", Some("etc/sites/linked")),
+            ("echo a >app/linked", Some("app/linked")),
             ("echo a >app/a.conf", Some("app/a.conf")),
             ("ln -s ../../app/other etc/sites/new", Some("etc/sites/new")),
             ("rm etc/sites/linked", Some("etc/sites")),
@@ -121,7 +125,8 @@ mod tests {
             );
             let loaded = root.join("loaded").metadata().unwrap().modified().unwrap();
             let found = changed(&[root.join("etc").display().to_string()], loaded);
-            assert_eq!(found, Ok(expected.map(|path| root.join(path))), "{edit}");
+            let first = found.unwrap().into_iter().min_by_key(|(_, file)| file.is_dir());
+            assert_eq!(first.map(|it| it.0), expected.map(|path| root.join(path)), "{edit}");
         }
     }
 }

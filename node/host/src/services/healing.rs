@@ -1,4 +1,4 @@
-//! Collects the evidence for a restart without a question. The watcher has the rules.
+//! Examines the processes of a service for the gate, and carries out the repairs that need no manager.
 
 use super::{
     ContainerService, ProgramService, UnitService, members::Members, progress, threads, uptime,
@@ -9,10 +9,12 @@ use crate::{
     system::{Facts, processes, service_memory::watch_time},
 };
 use node_disk::blocking::run_blocking;
-use protocol::{service::Purpose, types::id::Name};
-use protocol_watch::internal::{ReasonToAsk, RestartFindings, Stall, Suspect};
+use protocol_watch::{
+    gate::Suspension,
+    internal::{Progress, ReasonToAsk, Stall, Suspect},
+};
 use rustix::process::{Pid, Signal, kill_process};
-use std::{path::Path, time::Duration};
+use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// A site confirms its failure within this time.
@@ -24,69 +26,49 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// A service that runs, whichever manager it has.
 #[derive(Debug)]
 pub struct Running {
+    name: String,
     /// Only a container has a key that differs from its name.
-    key: Option<String>,
+    key: String,
     /// How long a process may run that the engine starts in it.
     health_check_takes: Duration,
     members: Members,
+    /// The members without the sessions and jobs of others.
+    own: Members,
     started: Duration,
-    reason_to_ask: Option<ReasonToAsk>,
-    /// Whether it manages other services, as an engine does. They may serve while it is frozen.
-    pub is_manager: bool,
 }
 
 impl Running {
-    pub fn of_unit(unit: &UnitService) -> Self {
-        let state = &unit.state;
-        // Without a main process, an admin may have ended it with its own script.
-        let reason_to_ask = if unit.history.is_database {
-            Some(ReasonToAsk::Data)
-        } else if state.spares_children() || state.delegate || state.main_pid == 0 {
-            Some(ReasonToAsk::RunsOthers)
-        } else {
-            let lacks_program = unit.program().is_some_and(|it| !Path::new(&it).exists());
-            (state.is_missing() || lacks_program).then_some(ReasonToAsk::StartMayFail)
-        };
-        let members = Members::Cgroup(state.control_group.clone());
-        Self { is_manager: state.delegate, ..Self::new(members, state.started(), reason_to_ask) }
+    pub(super) fn of_unit(UnitService { state, .. }: &UnitService) -> Self {
+        let all =
+            Self::new(&state.name, Members::Cgroup(state.control_group.clone()), state.started());
+        let has_guests = state.main_pid != 0 && (state.spares_children() || state.delegate);
+        if has_guests { Self { own: Members::One(state.main_pid), ..all } } else { all }
     }
 
-    pub fn of_program(program: &ProgramService) -> Self {
-        let reason_to_ask = program.history.is_database.then_some(ReasonToAsk::Data);
-        Self::new(program.members(), program.program.run.started, reason_to_ask)
+    pub(super) fn of_program(program: &ProgramService) -> Self {
+        Self::new(&program.name, program.members(), program.program.run.started)
     }
 
-    pub fn of_container(ContainerService { facts, history, container }: &ContainerService) -> Self {
-        let is_service = matches!(facts.purpose, Purpose::Permanent | Purpose::Unclear);
-        let reason_to_ask = history
-            .is_database
-            .then_some(ReasonToAsk::Data)
-            .or((!is_service).then_some(ReasonToAsk::RunsOthers));
+    pub(super) fn of_container(ContainerService { container, .. }: &ContainerService) -> Self {
         let (details, members) =
             (&container.details, Members::OwnOfContainer(container.details.state.pid));
         Self {
-            key: Some(container.key()),
+            key: container.key(),
             health_check_takes: details
                 .health_timeout()
                 .map(|it| it + ENDED_WITHIN)
                 .unwrap_or_default(),
-            ..Self::new(members, container.started(), reason_to_ask)
+            ..Self::new(container.name(), members, container.started())
         }
     }
 
-    const fn new(members: Members, started: Duration, reason_to_ask: Option<ReasonToAsk>) -> Self {
-        Self {
-            key: None,
-            health_check_takes: Duration::ZERO,
-            members,
-            started,
-            reason_to_ask,
-            is_manager: false,
-        }
+    fn new(name: &str, members: Members, started: Duration) -> Self {
+        let (name, key, own) = (name.to_owned(), name.to_owned(), members.clone());
+        Self { name, key, health_check_takes: Duration::ZERO, members, own, started }
     }
 
     /// Whether someone runs a shell or a job in its container, as with `docker exec`.
-    async fn has_guest(&self, facts: &Facts) -> Result<bool, String> {
+    pub(super) async fn has_guest(&self, facts: &Facts) -> Result<bool, String> {
         let Members::OwnOfContainer(pid) = self.members else { return Ok(false) };
         let (proc, allowed) = (facts.places().proc.clone(), self.health_check_takes);
         let look = move || {
@@ -101,85 +83,68 @@ impl Running {
         run_blocking(look).await.map_err(|error| error.to_string())
     }
 
-    /// Whether a signal has suspended one of its processes.
-    pub async fn is_suspended(&self, facts: &Facts) -> Result<bool, String> {
-        let (proc, members) = (facts.places().proc.clone(), self.members.clone());
+    /// Its processes that a signal has suspended.
+    async fn suspended(&self, facts: &Facts) -> Result<Vec<(i32, Suspension)>, String> {
+        let (proc, own) = (facts.places().proc.clone(), self.own.clone());
         let look = move || {
-            members
-                .pids(&proc)
-                .into_iter()
-                .any(|pid| threads::of(&proc, pid).any(|it| it.state == 'T'))
+            let of_process = |pid: i32| {
+                threads::of(&proc, pid).find(|it| it.state == 'T')?;
+                let stat = processes::stat(&proc.join(pid.to_string()))?;
+                let is_job = stat.tty_nr != 0 && stat.tpgid != stat.pgrp;
+                Some((pid, if is_job { Suspension::InTerminal } else { Suspension::BySignal }))
+            };
+            own.pids(&proc).into_iter().filter_map(of_process).collect()
         };
         run_blocking(look).await.map_err(|error| error.to_string())
     }
 
-    /// For a server that accepts no connection. `None` if it shows no sign of work.
-    pub async fn sign_of_work(
-        &self,
-        facts: &Facts,
-        name: &str,
-    ) -> Result<Option<ReasonToAsk>, String> {
-        self.observe(facts, name, Stall::Silence, false).await
+    pub async fn suspension(&self, facts: &Facts) -> Result<Option<Suspension>, String> {
+        let all = self.suspended(facts).await?.into_iter().map(|(_, how)| how);
+        Ok(all.max_by_key(|how| *how == Suspension::InTerminal))
     }
 
-    async fn observe(
-        &self,
-        facts: &Facts,
-        name: &str,
-        stall: Stall,
-        is_spent: bool,
-    ) -> Result<Option<ReasonToAsk>, String> {
-        let key = self.key.as_deref().unwrap_or(name);
-        let usual = facts.services().ask(|it| it.usual_timers(name, key, watch_time().wall));
-        progress::observe(&facts.places().proc, (&self.members, &usual), stall, is_spent).await
-    }
-
-    /// `None` if it serves no one and makes no progress. `probe` is the check of its health address.
-    pub async fn reason_to_ask(
-        &self,
-        facts: &Facts,
-        findings: RestartFindings,
-        probe: Option<Name>,
-    ) -> Result<Option<ReasonToAsk>, String> {
-        let RestartFindings { suspect, is_spent, reason_to_ask, .. } = findings;
-        if let Some(reason_to_ask) = self.reason_to_ask.clone().or(reason_to_ask) {
-            return Ok(Some(reason_to_ask));
-        } else if crate::managers::programs::manager_in(facts, &suspect.key)
-            .await
-            .is_ok_and(|it| it.is_some())
+    /// Lets its suspended processes go on. A parent comes last, because it may wait for its children.
+    pub async fn resume(&self, facts: &Facts) -> Result<(), String> {
+        let all = self.suspended(facts).await?.into_iter().rev();
+        for pid in
+            all.filter(|it| it.1 == Suspension::BySignal).filter_map(|it| Pid::from_raw(it.0))
         {
-            return Ok(Some(ReasonToAsk::RunsOthers));
+            match kill_process(pid, Signal::CONT) {
+                Ok(()) | Err(rustix::io::Errno::SRCH) => {}
+                Err(error) => return Err(format!("{} got no signal: {error}", self.name)),
+            }
         }
-        let (name, key) = (suspect.key.clone(), self.key.clone().unwrap_or(suspect.key));
-        let has_served = facts.services().get(&key).has_served_since(self.started);
-        let suspect = Suspect { key, started: self.started, has_served, probe, ..suspect };
-        let stall = match stall_since(facts, &suspect, Duration::ZERO).await {
-            Ok(stall) => stall,
-            Err(reason_to_ask) => return Ok(Some(reason_to_ask)),
-        };
-        if let Some(reason) = self.observe(facts, &name, stall, is_spent).await? {
-            return Ok(Some(reason));
-        }
-        // A long job may have ended meanwhile, and a site that hangs is asked rarely.
-        let since = uptime();
-        facts.forget();
-        let reason = stall_since(facts, &suspect, since).await.err();
-        Ok(reason.or(self.has_guest(facts).await?.then_some(ReasonToAsk::RunsOthers)))
+        Ok(())
     }
-}
 
-async fn stall_since(
-    facts: &Facts,
-    suspect: &Suspect,
-    since: Duration,
-) -> Result<Stall, ReasonToAsk> {
-    let deadline = Instant::now() + CONFIRMED_WITHIN;
-    loop {
-        let found = facts.services().ask(|it| it.stall_of(suspect, since, watch_time()));
-        if found != Err(ReasonToAsk::NotYet) || Instant::now() >= deadline {
-            return found;
+    /// Adds the facts about its run to what the search for the cause has found.
+    pub fn suspect(&self, facts: &Facts, found: Suspect) -> Suspect {
+        let has_served = facts.services().get(&self.key).has_served_since(self.started);
+        let (name, key) = (self.name.clone(), self.key.clone());
+        Suspect { name, key, started: self.started, has_served, ..found }
+    }
+
+    /// Takes at least eight seconds.
+    pub async fn progress(&self, facts: &Facts, suspect: &Suspect) -> Result<Progress, String> {
+        let usual =
+            facts.services().ask(|it| it.usual_timers(&self.name, &self.key, watch_time().wall));
+        progress::observe(facts, (&self.members, &usual), suspect).await
+    }
+
+    /// How it fails all its clients. Only evidence from after `since` counts.
+    pub async fn stall_since(
+        facts: &Facts,
+        suspect: &Suspect,
+        since: Duration,
+    ) -> Result<Stall, ReasonToAsk> {
+        let deadline = Instant::now() + CONFIRMED_WITHIN;
+        loop {
+            let found = facts.services().ask(|it| it.stall_of(suspect, since, watch_time()));
+            if found != Err(ReasonToAsk::NotYet) || Instant::now() >= deadline {
+                return found;
+            }
+            sleep(LOOK_EVERY).await;
         }
-        sleep(LOOK_EVERY).await;
     }
 }
 

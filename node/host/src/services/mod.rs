@@ -4,7 +4,8 @@
 //! - `work` samples a running service, with the `census` of its processes, its `backends`, and the `attempts` of
 //!   its clients. It reads the journal and its `open_logs`, and finds the files of `rejections` there.
 //! - `usage` turns those samples into the use of the processor and of memory.
-//! - `healing` collects the evidence for a restart without a question, and `progress` looks for signs of work.
+//! - `target` has the facts that the gate asks for, and `healing` those about processes. `progress` looks for signs of work,
+//!   and `calls` for the servers that a service connects to.
 //! - `threads` reads the system calls in which a server waits.
 //! - `largest` finds the service that has taken most of the memory.
 //! - `held_sockets` keeps the sockets of processes from one look to the next.
@@ -14,6 +15,7 @@
 pub(crate) mod activity;
 mod attempts;
 mod backends;
+mod calls;
 mod census;
 pub(crate) mod configuration;
 pub(crate) mod data_space;
@@ -28,6 +30,7 @@ pub(crate) mod open_logs;
 pub(crate) mod progress;
 mod rejections;
 pub(crate) mod serving;
+mod target;
 mod threads;
 pub(crate) mod usage;
 pub(crate) mod work;
@@ -41,3 +44,4 @@ pub use crate::{
     system::service_memory::uptime,
 };
 pub use listeners::BoundAddress;
+pub use target::Target;

@@ -1,19 +1,26 @@
 //! Watches the processes of a service for signs of work that a restart would lose.
 
 use super::{
+    calls,
     members::{Members, text},
     threads,
 };
-use crate::system::{
-    processes, socket_diagnostics,
-    sockets::{self, Queues, Socket},
+use crate::{
+    managers::engines::listing,
+    system::{
+        FRESH, Facts, processes,
+        service_memory::watch_time,
+        socket_diagnostics,
+        sockets::{self, Queues, Socket},
+    },
 };
 use node_disk::blocking::run_blocking;
-use protocol_watch::internal::{Look, Progress, ReasonToAsk, Sign, Stall, Thread, Timer, Waits};
+use protocol_watch::internal::{Look, Progress, Sign, Suspect, Thread, Timer, Traffic, Waits};
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
+    net::{SocketAddr, UdpSocket},
     os::{fd::AsFd, unix::fs::MetadataExt},
     path::Path,
     time::{Duration, Instant},
@@ -21,37 +28,55 @@ use std::{
 
 /// A job that works in batches can pause for seconds, and its connections can be short.
 const LOOKS: usize = 16;
+/// The traffic needs three samples of a log.
+const LOOKS_MAX: usize = 90;
 const PAUSE: Duration = Duration::from_millis(500);
 const UNANSWERED_MILLIS: u32 = 400;
 const FILES_MAX: usize = 1_024;
 const O_APPEND: u32 = 0o2_000;
 
-/// `None` if it shows no sign of work. `usual` has the timers with which it has served.
+/// `usual` has the timers with which it has served.
 pub(crate) async fn observe(
-    proc: &Path,
+    facts: &Facts,
     (members, usual): (&Members, &BTreeSet<Timer>),
-    stall: Stall,
-    is_spent: bool,
-) -> Result<Option<ReasonToAsk>, String> {
+    suspect: &Suspect,
+) -> Result<Progress, String> {
     let (began, mut looks) = (Instant::now(), Vec::new());
-    let mut since = began;
-    for number in 0..LOOKS {
-        tokio::time::sleep(if number == 0 { Duration::ZERO } else { PAUSE }).await;
-        let (proc, members) = (proc.to_owned(), members.clone());
-        let taken = run_blocking(move || match members {
-            Members::OwnOfContainer(pid) => {
-                let own = proc.join(pid.to_string());
-                in_network_of(&own, || look(&proc, &own, &members.pids(&proc), since))?
-            }
-            Members::Cgroup(_) | Members::Tree(_) | Members::Container(_) | Members::One(_) => {
-                look(&proc, &proc, &members.pids(&proc), since)
+    let (mut since, containers) = (began, listing::all(facts, FRESH).await);
+    let containers = containers.as_ref().as_ref()?;
+    let is_elsewhere = |server: &SocketAddr| {
+        let ip = server.ip().to_canonical();
+        UdpSocket::bind((ip, 0)).is_err() && !containers.is_inside(&ip.to_string())
+    };
+    while looks.len() < LOOKS
+        || (looks.len() < LOOKS_MAX && Traffic::of(&looks) == Traffic::Undecided)
+    {
+        let (proc, members) = (facts.places().proc.clone(), members.clone());
+        let pause = if looks.is_empty() { Duration::ZERO } else { PAUSE };
+        let taken = run_blocking(move || {
+            let take = |network: &Path| {
+                let called = calls::within(&proc, &members.pids(&proc), pause)?;
+                let (mut look, at) = look(&proc, network, &members.pids(&proc), since)?;
+                look.called.extend(called);
+                Ok::<_, String>((look, at))
+            };
+            match members {
+                Members::OwnOfContainer(pid) => {
+                    let own = proc.join(pid.to_string());
+                    in_network_of(&own, || take(&own))?
+                }
+                Members::Cgroup(_) | Members::Tree(_) | Members::Container(_) | Members::One(_) => {
+                    take(&proc)
+                }
             }
         });
-        let (look, at) = taken.await.map_err(|error| error.to_string())??;
+        let (mut look, at) = taken.await.map_err(|error| error.to_string())??;
+        look.called.retain(is_elsewhere);
+        look.tally = facts.services().ask(|it| it.tally_of(suspect, watch_time()));
         looks.push(look);
         since = at;
     }
-    Ok(Progress::of(&looks, began.elapsed(), usual).reason_to_ask(stall, is_spent))
+    Ok(Progress::of(&looks, began.elapsed(), usual))
 }
 
 /// The kernel answers questions about sockets for the network of the thread that asks. This call blocks.
@@ -78,14 +103,15 @@ fn look(
     since: Instant,
 ) -> Result<(Look, Instant), String> {
     let (mut look, mut held, queues) = (Look::default(), BTreeSet::new(), sockets::queues(proc));
-    let mut workers = BTreeMap::new();
+    // A kernel without `unix_diag` shows no queues of Unix sockets, but it does show their paths.
+    let (mut workers, paths) = (BTreeMap::new(), sockets::bound_paths(network));
     for &pid in pids {
         look.cpu_times.extend(processes::cpu_time(proc, pid).map(|time| (pid, time)));
         let own = Vec::from_iter(sockets::held_by(proc, pid));
         let threads = Vec::from_iter(threads::of(proc, pid));
         look.states.extend(threads.iter().map(|it| it.state));
         // A script that has started the server waits too.
-        if own.iter().any(|it| queues.contains_key(it)) {
+        if own.iter().any(|it| queues.contains_key(it) || paths.contains_key(it)) {
             workers.insert(pid, threads);
         }
         look.written.extend(data_files(proc, pid));
@@ -95,6 +121,16 @@ fn look(
     look.waits = waits([proc, network], workers, &held, &queues, &sockets);
     let ports =
         BTreeSet::from_iter(queues.values().filter_map(|(address, _)| Some((*address)?.port())));
+    let own_ports = queues.iter().filter(|(inode, _)| held.contains(inode));
+    let own_ports = BTreeSet::from_iter(own_ports.filter_map(|(_, it)| Some(it.0?.port())));
+    look.has_unix_clients = own_ports.is_empty() && paths.keys().any(|it| held.contains(it));
+    // The health check of a container comes from its own network.
+    let namespace = |process: &Path| process.join("ns/net").read_link().ok();
+    let has_own_network = network != proc && namespace(network) != namespace(&proc.join("self"));
+    let is_of_visitor = |(own, client): &(SocketAddr, SocketAddr)| {
+        own_ports.contains(&own.port())
+            && !(has_own_network && client.ip().to_canonical().is_loopback())
+    };
     let all = socket_diagnostics::traffic()
         .map_err(|error| format!("the connections are not known: {error}"))?;
     let read_at = Instant::now();
@@ -109,21 +145,37 @@ fn look(
             let sends = traffic.is_unanswered && is_new(traffic.since_sent);
             look.signs.extend(sends.then_some(Sign::SendsToClient));
             look.was_asked |= is_new(traffic.since_received);
+            let connection = Some(canonical(socket.local, socket.remote)).filter(is_of_visitor);
+            if sends {
+                look.answered.extend(connection);
+            } else if is_new(traffic.since_received) {
+                look.receiving.extend(connection);
+            }
         } else if traffic.is_unanswered && traffic.since_sent >= UNANSWERED_MILLIS {
             look.signs.insert(Sign::WaitsForServer);
-        } else {
-            look.has_talked |= is_new(traffic.since_received);
+        } else if is_new(traffic.since_received) {
+            look.has_talked = true;
+            look.called.insert(socket.remote);
         }
     }
     // Only the side that has closed first keeps an ended connection.
     for it in sockets.into_iter().filter(|it| it.state != "listen") {
-        if ports.contains(&it.local.port()) {
-            look.clients.insert((it.local, it.remote));
+        let connection = if ports.contains(&it.local.port()) {
+            canonical(it.local, it.remote)
         } else if ports.contains(&it.remote.port()) && it.remote.ip() == it.local.ip() {
-            look.clients.insert((it.remote, it.local));
-        }
+            canonical(it.remote, it.local)
+        } else {
+            continue;
+        };
+        look.clients.insert(connection);
+        look.finished.extend((it.state == "time_wait").then_some(connection).filter(is_of_visitor));
     }
     Ok((look, read_at))
+}
+
+/// The two ends of one connection can have different families of addresses.
+fn canonical(own: SocketAddr, client: SocketAddr) -> (SocketAddr, SocketAddr) {
+    [own, client].map(|it| SocketAddr::new(it.ip().to_canonical(), it.port())).into()
 }
 
 /// `held` has the sockets of the service, and `all` those of the host. This call blocks.

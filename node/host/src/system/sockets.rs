@@ -52,6 +52,12 @@ pub(crate) fn read(proc: &Path) -> Result<Vec<Socket>, String> {
     Ok(sockets)
 }
 
+/// The TCP sockets of the network of this thread.
+pub(crate) fn connections() -> Result<Vec<Socket>, String> {
+    super::socket_diagnostics::tcp_sockets()
+        .map_err(|error| format!("the connections are not known: {error}"))
+}
+
 /// Maps the inode of each socket to its processes, `PID/NAME`, as far as this user may see them.
 pub(crate) fn holders(proc: &Path) -> BTreeMap<u64, String> {
     let mut holders: BTreeMap<u64, String> = BTreeMap::new();

@@ -8,6 +8,7 @@ mod passwords;
 mod releases;
 mod renames;
 mod times;
+mod unloaded;
 mod way_back;
 mod writers;
 

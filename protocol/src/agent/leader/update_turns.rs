@@ -223,6 +223,7 @@ impl UpdateTurns {
         };
         // A service may load a library hours after the trial.
         let starts_fail = details.has_failed_start
+            || details.is_broken_by_change
             || matches!(details.status, Some(ServiceStatus::Looping | ServiceStatus::CannotStart));
         let own = self.trials.iter().filter(|((peer, _), it)| {
             *peer == incident.peer && at < it.until && it.since <= incident.opened_at

@@ -119,6 +119,7 @@ pub(crate) fn follow(
     let visited = site.recent.visit.as_ref().map(|(at, _)| *at);
     if let Some(visit) = &sample.visit {
         site.recent.visit = Some((now.mono, visit.clone()));
+        site.recent.tally.probes = site.recent.tally.probes.wrapping_add(1 + visit.redirects);
     }
     let Some((_, visit)) = site.recent.visit.clone() else {
         return Health::Waits("was not asked yet".to_owned());

@@ -4,6 +4,7 @@ use crate::{
     deviation::{Deviation, Deviations},
     good_state::GoodState,
     logged::Shape,
+    requests::Tally,
     results::Results,
     sample::{Loads, Visit},
 };
@@ -72,6 +73,9 @@ pub(crate) struct Recent {
     /// The latest sample in which it has served a tenth of its visitors, and most of them.
     pub(crate) partly_served_at: Option<Duration>,
     pub(crate) mostly_served_at: Option<Duration>,
+    pub(crate) success_at: Option<Duration>,
+    /// For a site, it only has our requests.
+    pub(crate) tally: Tally,
     /// The latest sample in which a visitor has got an error, or no answer.
     pub(crate) failed_visitor_at: Option<Duration>,
     /// The latest sample with lines of which none is a request or an error.

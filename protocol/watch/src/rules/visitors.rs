@@ -53,7 +53,15 @@ pub(crate) fn follow(service: &mut Service, sample: &WorkSample, around: &Around
     {
         *at = requests.are_served_above(parts).then_some(now).or(*at);
     }
-    if requests.0.get(&ALL).is_some_and(|it| it.failed > 0) {
+    let (all, tally) =
+        (requests.0.get(&ALL).cloned().unwrap_or_default(), &mut service.recent.tally);
+    tally.samples = tally.samples.wrapping_add(1);
+    tally.served = tally.served.wrapping_add(all.served);
+    tally.errors = tally.errors.wrapping_add(all.failed + all.refused);
+    if all.served > 0 {
+        service.recent.success_at = Some(now);
+    }
+    if all.failed > 0 {
         service.recent.failed_visitor_at = Some(now);
     }
     requests.0.iter().for_each(|(key, counts)| count(service, *key, counts, around));

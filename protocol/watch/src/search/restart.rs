@@ -4,7 +4,7 @@ use super::{
     Search,
     routes::{Backend, ServerKind, SiteRoute},
 };
-use crate::healing::{ReasonToAsk, Suspect};
+use crate::{healing::Suspect, reason_to_ask::ReasonToAsk};
 use protocol::internal::Server;
 use protocol_changes::ServiceNow;
 use std::{collections::BTreeSet, net::IpAddr};
@@ -130,7 +130,7 @@ impl<'a> Search<'a> {
                     ServerKind::Unit => TargetKind::StaleProxy,
                     ServerKind::Container { .. } => TargetKind::StaleProxyInContainer,
                 };
-                let suspect = Suspect { key: site.server.clone(), ..Suspect::default() };
+                let suspect = Suspect { name: site.server.clone(), ..Suspect::default() };
                 return Some(RestartFindings {
                     kind,
                     suspect,
@@ -165,12 +165,10 @@ impl<'a> Search<'a> {
             all.all(|it| own.contains(&it))
         };
         let suspect = Suspect {
-            key: name.clone(),
+            name: name.clone(),
             sites: own.iter().map(|it| it.url.clone()).collect(),
-            proxy: own
-                .first()
-                .filter(|it| is_only_backend(&it.server))
-                .map(|it| it.server_key.clone()),
+            proxy: own.first().map(|it| it.server_key.clone()),
+            is_only_backend: own.first().is_some_and(|it| is_only_backend(&it.server)),
             keeps_data: service.keeps_data,
             ..Suspect::default()
         };

@@ -39,6 +39,11 @@ impl SiteRoute {
         all.filter_map(|it| if let Backend::Container(name) = it { Some(name) } else { None })
     }
 
+    /// Whether it passes requests on to a port or a socket of this service.
+    pub fn leads_to(&self, service: &Service) -> bool {
+        self.backends.iter().any(|it| it.is((&String::new(), service)))
+    }
+
     /// Whether its server is no proxy, but an application that has published its port.
     pub(crate) fn is_direct(&self) -> bool {
         self.containers().any(|it| *it == self.server)

@@ -2,6 +2,7 @@
 
 mod clients;
 mod corpus;
+mod gate;
 mod healing;
 mod host;
 mod outages;
@@ -9,3 +10,4 @@ mod search;
 mod services;
 mod sites;
 mod successors;
+mod traffic;

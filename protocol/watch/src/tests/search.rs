@@ -141,13 +141,13 @@ fn backend_is_only_restarted_without_a_question_if_nothing_else_explains_the_fai
     ] {
         let found = stack.restart(&[running("nginx", ""), shop, db], &causes).unwrap();
         assert_eq!(
-            (found.suspect.key.as_str(), found.reason_to_ask),
+            (found.suspect.name.as_str(), found.reason_to_ask),
             ("shop", expected),
             "{causes:?}"
         );
         assert_eq!(
-            (found.suspect.sites, found.suspect.proxy),
-            (vec!["http://shop".to_owned()], None)
+            (found.suspect.sites, found.suspect.is_only_backend),
+            (vec!["http://shop".to_owned()], false)
         );
     }
 }

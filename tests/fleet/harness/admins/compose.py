@@ -188,10 +188,10 @@ def compose_prune_in_a_pause(scene, host):
 
 
 def compose_frozen_container(scene, host):
-    """A container that serves no one is restarted without a page. One that a person has paused stays so."""
+    """A container whose server is suspended goes on without a page. One that a person has paused stays so."""
     project(scene, host)
     frozen = host.run(f"{PID} store-app-1; pkill -STOP -f '^busybox httpd'")
-    if not happens(lambda: host.run(f"{PID} store-app-1") != frozen and host.succeeds(VISIT), 240):
+    if not happens(lambda: host.run(f"{PID} store-app-1") == frozen and host.succeeds(VISIT), 240):
         raise Missed(f"not healed: {scene.messages()}")
     scene.has_been_quiet()
     happens(lambda: " 0 open" in host.attempt("hearten status").stdout)

@@ -1,11 +1,10 @@
 """Real crashes, freezes and crash loops. Caution must not leave them unrepaired or unreported."""
 
 from ..play import reboot
-from .scene import happens
+from .scene import APPROVAL, happens
 from .situation import Topic
 from .units import (
     CURL,
-    SITE,
     Unit,
     application,
     nginx,
@@ -16,6 +15,8 @@ from .units import (
 )
 
 situation = Topic()
+
+PRIVATE = "location /private { auth_basic a; auth_basic_user_file /srv/users; }"
 
 
 @situation(seconds=120)
@@ -82,13 +83,13 @@ def crash_without_agent(scene, host):
 
 @situation(seconds=40, ci=True)
 def crash_with_edit(scene, host):
-    """The start after a crash loads an edit, and a message names its file."""
+    """The start after a crash would load an edit. A person decides, and the question names its file."""
     web = nginx(host)
     scene.protect()
     write_site(host, "listen 80; listen 8099;")
     web.crash()
-    scene.repairs(web)
-    scene.reports(web, SITE)
+    scene.reports(web, "would then load the change of /etc/nginx/sites-", APPROVAL)
+    scene.repairs_after_approval(web)
 
 
 @situation(hosts=["web-1", "web-2"], seconds=170)
@@ -117,13 +118,18 @@ def crash_with_companion(scene, host):
     scene.repairs(queue)
 
 
+def nginx_that_can_hang(host):
+    """After the returned script, its only worker blocks forever in a call, without any signal."""
+    host.run("sed -i 's/^worker_processes.*/worker_processes 1;/' /etc/nginx/nginx.conf; mkfifo -m 666 /srv/users")
+    return nginx(host, f"listen 80; {PRIVATE}"), f"! {CURL} -u a:b 127.0.0.1/private"
+
+
 @situation(seconds=130)
 def deadlock(scene, host):
-    """The only worker of nginx blocks forever in a call, without any signal."""
-    host.run("sed -i 's/^worker_processes.*/worker_processes 1;/' /etc/nginx/nginx.conf; mkfifo -m 666 /srv/users")
-    web = nginx(host, "listen 80; location /private { auth_basic a; auth_basic_user_file /srv/users; }")
+    """nginx hangs. It is restarted without a person."""
+    web, hang = nginx_that_can_hang(host)
     scene.protect()
-    host.run(f"! {CURL} -u a:b 127.0.0.1/private")
+    host.run(hang)
     scene.repairs(web)
 
 
@@ -151,34 +157,35 @@ def php_other_name(scene, host):
 
 
 @situation(seconds=130)
-def frozen(scene, host):
-    """nginx hangs. It is restarted without a person."""
+def suspended(scene, host):
+    """A signal suspends nginx. It goes on without a person, and without loading an edit."""
     web = nginx(host)
     scene.protect()
+    write_site(host, "listen 80; listen 8099;")
     web.freeze()
-    scene.repairs(web)
+    scene.continues(web)
 
 
 @situation(seconds=130)
 def frozen_with_edit(scene, host):
     """nginx hangs, and a restart would load an edit. A person decides."""
-    web = nginx(host)
+    web, hang = nginx_that_can_hang(host)
     scene.protect()
     write_site(host, "listen 80; listen 8099;")
-    web.freeze()
+    host.run(hang)
     scene.repairs_after_approval(web)
 
 
 @situation(seconds=130)
 def frozen_after_reload(scene, host):
     """nginx hangs after it has loaded an edit. Nothing is pending, so it is restarted."""
-    web = nginx(host, request="127.0.0.1:8099/health")
+    web, hang = nginx_that_can_hang(host)
     scene.protect()
-    write_site(host, "listen 80; listen 8099;")
+    write_site(host, f"listen 80; listen 8099; {PRIVATE}")
     host.run("systemctl reload nginx")
-    wait_until(host, web.client)
+    wait_until(host, f"{CURL} 127.0.0.1:8099/health")
     web.remember()
-    web.freeze()
+    host.run(hang)
     scene.repairs(web)
 
 

@@ -25,7 +25,8 @@ class Shop(http.server.BaseHTTPRequestHandler):
         while state == "job" and time.time() < end: sum(range(100_000)); threading.Event().wait(0.02)
         while state == "poll" and time.time() < end: socket.create_connection(("127.0.0.1", 22)).close(); threading.Event().wait(2)
         if state == "deadlock": threading.Event().wait()
-        if state in ("timer", "job", "poll"): state = ""
+        if state == "upload": open("upload.txt", "w").write("Dear shop")
+        if state in ("timer", "job", "poll", "upload"): state = ""
         self.send_response(500 if state == "stale" else 200); self.end_headers()
 class Server(http.server.HTTPServer): request_queue_size = 99
 pool = socket.create_connection(("127.0.0.1", 22))
@@ -97,6 +98,22 @@ def serves_no_one_but_works(scene, host):
     if not scene.problems(APPROVAL):
         raise Missed(f"no question: {scene.messages()}")
     return str(scene.problems())
+
+
+@situation(ci=True, seconds=140)
+def deadlock_before_a_migration(scene, host):
+    """Someone has copied a migration, which the next start would run. Then the application deadlocks. Its twin has only got an upload."""
+    settings = ["WorkingDirectory=/srv/%N", "ExecStartPre=/bin/sh -c 'cat *.sql >/run/%N.migrated'"]
+    host.run("mkdir /srv/cart /srv/till; touch /srv/cart/1.sql /srv/till/1.sql")
+    cart, till = shops(host, "cart", "till", settings=settings)
+    protect(scene, host, "till")
+    host.run("echo upload >/run/till")
+    wait_until(host, f"{till.client}; test -e /srv/till/upload.txt")
+    host.run("echo drop table orders >/srv/cart/2.sql; echo deadlock | tee /run/cart /run/till")
+    scene.repairs(till)
+    scene.reports(cart, "would then load the change of /srv/cart/2.sql", APPROVAL)
+    if cart.change() or host.succeeds("grep drop /run/cart.migrated"):
+        raise Harm("the migration has run")
 
 
 @situation(seconds=170)

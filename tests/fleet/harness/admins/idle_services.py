@@ -51,8 +51,11 @@ def lost_processes(scene, host):
     scene.protect()
     time.sleep(LEARNED_AFTER)
     host.run("pkill -9 -x 'indexer|looper|backup'; pkill -9 -nx mailer; pkill -STOP -x sleeper; pkill -9 -f '^python3.*7202'")
+    wait_until(host, "hearten incident list --json | grep -q 'suspended process, sleeper'")
+    wait_until(host, "! hearten incident list --open --json | grep -q sleeper")
     reports_only(scene, ["daemon.service has lost its process indexer", "1 of its 2 mailer processes", "looper again and again",
-                         "suspended process, sleeper", "relay.service no longer listens on port 7202"])
+                         "relay.service no longer listens on port 7202"])
+    wait_until(host, "pgrep -x sleeper --runstates S")
     if host.succeeds("pgrep -x indexer"):
         raise Harm("a unit was restarted without an approval")
     incident = next(one for one in host.api("incidents")["incidents"] if "work:daemon.service" in json.dumps(one))

@@ -62,11 +62,11 @@ def deploy(scene, host):
 
 @situation(seconds=60)
 def frozen_application(scene, host):
-    """The application is frozen, and no recipe knows it."""
+    """The application is suspended, and no recipe knows it."""
     app, _ = shop_behind_nginx(host)
     scene.protect()
     app.freeze()
-    scene.repairs(app)
+    scene.continues(app)
 
 
 @situation(hosts=["db-1"], seconds=90, ci=True)

@@ -23,17 +23,40 @@ def prepare(host):
     host.run("useradd -m -u 1500 anna; install -d -o anna /srv/runs")
 
 
+def name_anna(host):
+    """Root names the user, whose programs serve no site."""
+    host.run("""hearten document show check/programs | sed 's|^program .*|program = "*/anna/*"|' >/root/anna.toml; hearten apply /root/anna.toml""")
+
+
 def play(scene, host, control, prefix):
-    """A crash and a suspension are repaired, and a loop is reported. A stop holds. Restarts and batches wake no one."""
+    """A suspended program goes on, and a loop is reported. A stop holds. Restarts and batches wake no one.
+
+    The start of a crashed one needs an approval if its settings forbid a restart. The default of systemd doesn't.
+    """
     def runs(name):
         return int(host.run(f"wc -l </srv/runs/{name}"))
 
     wait_until(host, f"cd /srv/runs; cat {' '.join(NAMES)}")
     scene.protect()
-    host.run(f"""cd /srv/runs; {control} stop stopped; touch looping.broken; kill -9 $(cat crashed looping); kill -STOP $(cat frozen)
+    if "anna" in prefix:
+        wait_until(host, f"hearten host show {host.name} --json | grep -q 'programs of {prefix}, which serve no site'")
+        if host.succeeds(f"hearten host show {host.name} --json | grep -q {prefix}/"):
+            raise Harm("the private programs of a user are watched")
+        name_anna(host)
+        wait_until(host, f"grep -q {prefix}/frozen /var/lib/hearten/services.json")
+    if prefix.startswith("systemd"):
+        wait_until(host, f"grep -q {prefix}/crashed /var/lib/hearten/changes/services.json")
+    host.run("cd /srv/runs; kill -9 $(cat crashed); kill -STOP $(cat frozen)")
+    if not prefix.startswith("systemd"):
+        if not (asked := happens(lambda: scene.problems(f"{prefix}/crashed", "forbid a restart", APPROVAL))) or runs("crashed") != 1:
+            raise Harm(f"{runs('crashed')} runs without autorestart: {scene.messages()}")
+        host.run(re.search(APPROVAL, asked[0])[1])
+        scene.fleet.provider.notifications.remove(asked[0])
+    host.run(f"""cd /srv/runs; {control} stop stopped; touch looping.broken; kill -9 $(cat looping)
         for n in 1 2 3 4 5; do {control} restart deployed; sleep 6; done""")
-    if not happens(lambda: runs("crashed") == runs("frozen") == 2):
+    if not happens(lambda: runs("crashed") == 2 and host.succeeds("ps -o stat= -p $(head -n 1 /srv/runs/frozen) | grep ^S")):
         raise Missed(f"{runs('crashed')} and {runs('frozen')} runs: {scene.messages()} {host.run(f'hearten host show {host.name}')}")
+    wait_until(host, "! hearten incident list --open | grep -E 'frozen|crashed'")
     reports_only(scene, [f"{prefix}/looping"])
     states = {row["name"].removesuffix(".service"): row["states"] for row in host.api("status")["services"]}
     if runs("stopped") != 1 or "stopped" not in states.get(f"{prefix}/stopped", ""):

@@ -6,7 +6,7 @@ import time
 
 from ..system import wait_for
 from .broken_servers import wait_for_record
-from .scene import APPROVAL, happens
+from .scene import happens
 from .situation import FalseAlarm, Harm, Missed, Topic
 from .units import CURL, Unit, application, nginx, put
 
@@ -37,7 +37,7 @@ def warnings(scene, *patterns):
 
 @situation(ci=True, seconds=110)
 def before_reboot(scene, host):
-    """Services run that would not come back. The look changes nothing, each printed command cures, and no restart runs into a risk."""
+    """Services run that would not come back. The look changes nothing, each printed command cures, and a suspended service is not restarted into its risk."""
     put(host, "/etc/till.env", "MODE=live")
     till = application(host, "till", "exec sleep infinity", "EnvironmentFile=/etc/till.env", "Restart=always")
     application(host, "feed")
@@ -55,9 +55,7 @@ def before_reboot(scene, host):
     if [host.attempt(f"hearten {command}").returncode for command in ("doctor --before-reboot", "status --check")] != [7, 0]:
         raise Missed("only --before-reboot may have another exit code")
     till.freeze()
-    if not happens(lambda: scene.problems("till", APPROVAL) or till.change(), 60) or till.change():
-        raise Harm(f"a service that can't start was restarted, or no one was asked: {scene.messages()}")
-    host.run("systemctl kill --signal CONT till")
+    scene.continues(till)
     for one in found:
         host.run(one["command"] + " --yes" * ("undo" in one["command"]))
     host.run("hearten doctor --before-reboot")

@@ -137,6 +137,13 @@ class Scene:
         if not happens(lambda: service.change() and service.works()):
             raise Missed(f"{service.name} was not repaired: {self.messages()}")
 
+    def continues(self, service):
+        """It is suspended, and must work again without a restart."""
+        if not happens(lambda: not service.is_suspended() and service.works()):
+            raise Missed(f"{service.name} was not continued: {self.messages()}")
+        if change := service.change():
+            raise Harm(f"{service.name} {change}, although it was only suspended")
+
     def repairs_after_approval(self, service):
         self.fleet.admin.run(re.search(APPROVAL, self.only_reports(service, APPROVAL))[1])
         self.repairs(service)

@@ -67,6 +67,9 @@ class Unit:
     def freeze(self):
         self.host.run(f"systemctl kill --signal STOP {self.name}")
 
+    def is_suspended(self):
+        return self.host.run(f"ps -o stat= -p {self.properties()['MainPID']}").startswith("T")
+
 
 def nginx(host, server=None, request="127.0.0.1/health"):
     unit = Unit(host, "nginx", f"{CURL} {request}")

@@ -129,7 +129,7 @@ def sshd_as_on_ubuntu(scene, host):
     sshd.remember()
     sshd.freeze()
     host.attempt(sshd.client)
-    scene.repairs(sshd)
+    scene.continues(sshd)
     scene.has_been_quiet()
     host.run("""systemctl stop ssh.socket ssh
         systemd-run -q python3 -c 'import socket, time; held = socket.create_server(("", 22)); time.sleep(999)'

@@ -1,27 +1,36 @@
 //! Carries out `hearten repair`, the step of recipes. It collects the facts about a service right before it
 //! acts, because the step may have waited.
+//!
+//! `targets` reads the service, `gate` gets the decision, and `units` follows the job of systemd.
 
-mod containers;
-mod programs;
+mod gate;
+mod targets;
 mod units;
 
 use super::{healing, step_error::StepError};
 use crate::{changes::undo, checks::check_runner, context::Daemon, steps::supervised_steps};
-use node_host::{environment::Environment, internal::Running, steps::supervisor::StepOrder};
+use gate::Request;
+use node_host::{
+    changes::Explanation,
+    environment::Environment,
+    internal::{reload_container, reload_unit},
+    services::{ProgramService, Target, UnitService},
+    steps::supervisor::StepOrder,
+};
 use protocol::{
     agent::{WorkOrder, output::Variables},
     document::spec::{CheckSpec, ProbeSpec, ServiceName},
     explain::cause,
-    internal::{StandingApproval, approvals_in_place_of_a_person, is_free_to_act, may_heal},
+    internal::{StandingApproval, approvals_in_place_of_a_person},
     record::attempt_report::AttemptReport,
-    service::{
-        Circumstances, Objection, Phase, Purpose, ServiceFacts, ServiceHistory, ServiceRun,
-        ServiceState, ServiceStep, StepTarget,
-    },
+    service::{Phase, ServiceAction, ServiceStep, StepTarget},
     types::{outcome::Outcome, verdict::Verdict},
 };
-use protocol_watch::internal::{ReasonToAsk, TargetKind};
-use std::time::Duration;
+use protocol_watch::{
+    gate::{Permit, Wish},
+    internal::TargetKind,
+};
+use targets::Wanted;
 
 struct Repair<'a> {
     daemon: &'a Daemon,
@@ -100,45 +109,51 @@ impl Repair<'_> {
         let probe = check_of(self.daemon, self.order).map(|(check, _)| check.probe);
         // The item of some checks needn't be a unit.
         let (kind, name, configuration) = match target {
-            StepTarget::Container => {
-                return self.in_time(Outcome::Unknown, self.start_container(None)).await.map(Some);
-            }
+            StepTarget::Container => (TargetKind::Container, None, Vec::new()),
             StepTarget::Backend => {
                 let (check, _) = check_of(self.daemon, self.order)?;
                 let target = healing::target(self.daemon, self.order, &check);
                 let (kind, name) = self.in_time(Outcome::Refused, target).await?;
-                (kind, name, Vec::new())
+                (kind, Some(name), Vec::new())
             }
             StepTarget::Unit { name, configuration } => match (&probe, ServiceName::parse(&name)) {
                 (Ok(ProbeSpec::Program(item)), _) if item.name == name => {
-                    (TargetKind::Program, name, configuration)
+                    (TargetKind::Program, Some(name), configuration)
                 }
                 (Ok(ProbeSpec::Work(_)), ServiceName::Container(name)) => {
-                    (TargetKind::Container, name, configuration)
+                    (TargetKind::Container, Some(name), configuration)
                 }
-                _ => (TargetKind::Unit, name, configuration),
+                _ => (TargetKind::Unit, Some(name), configuration),
             },
         };
-        let output = match kind {
-            TargetKind::Unit => {
-                self.repair_unit((action, heals), &name, &configuration, step).await?
+        let judged = async {
+            let (mut target, request) = self.read(kind, (action, heals), name.as_deref()).await?;
+            let (name, wish) = (name.unwrap_or_else(|| target.name().to_owned()), request.wish);
+            let request = Request { configuration: &configuration, ..request };
+            let permit = self.pass_gate(&name, &mut target, request).await?;
+            Ok::<_, StepError>((name, target, wish, permit))
+        };
+        let (name, target, wish, permit) = self.in_time(Outcome::Refused, judged).await?;
+        let has_ended = matches!(target.facts().phase, Phase::Ended(_));
+        let done = match (permit, wish) {
+            (Permit::Continue, _) => format!("continued {name}, which was suspended"),
+            (_, Wish::Reload) => {
+                format!("reloaded {name}, which had the old address of its backend")
             }
-            TargetKind::Program => Some(self.repair_program((action, heals), &name).await?),
-            TargetKind::Container if heals && !self.asks() => {
-                let container = self.in_time(Outcome::Refused, self.judge_container(&name)).await?;
-                let restart = async { container.start().await.map_err(|error| error.to_string()) };
-                self.in_time(Outcome::Unknown, restart).await?;
-                Some(format!("restarted {name}"))
+            _ if has_ended => format!("started {name}"),
+            _ => format!("restarted {name}"),
+        };
+        let output = match (&target, permit, wish) {
+            (Target::Unit(unit), Permit::Wish, Wish::Start) => {
+                let revives = action == ServiceAction::Start && heals;
+                self.run_job((&name, unit), (ServiceAction::Start, revives), done, step).await?
             }
-            TargetKind::Container => {
-                confirm_failure(self.daemon, self.order).await?;
-                Some(self.in_time(Outcome::Unknown, self.start_container(Some(&name))).await?)
+            (Target::Unit(unit), Permit::Wish, Wish::Restart) => {
+                self.run_job((&name, unit), (ServiceAction::Restart, false), done, step).await?
             }
-            TargetKind::StaleProxy => {
-                Some(self.in_time(Outcome::Unknown, self.reload_proxy(&name)).await?)
-            }
-            TargetKind::StaleProxyInContainer => {
-                Some(self.in_time(Outcome::Unknown, self.reload_proxy_in(&name)).await?)
+            _ => {
+                self.in_time(Outcome::Unknown, self.act(&target, permit, wish)).await?;
+                Some(done)
             }
         };
         // These checks can't tell a start from a failure.
@@ -149,16 +164,75 @@ impl Repair<'_> {
         Ok(output)
     }
 
+    async fn read(
+        &self,
+        kind: TargetKind,
+        wanted @ (_, heals): Wanted,
+        name: Option<&str>,
+    ) -> Result<(Target, Request<'static>), StepError> {
+        match (kind, name) {
+            (TargetKind::Container, _) | (_, None) => self.container(heals, name).await,
+            (TargetKind::Unit, Some(name)) => self.unit(wanted, name).await,
+            (TargetKind::Program, Some(name)) => self.program(wanted, name).await,
+            (TargetKind::StaleProxy, Some(name)) => {
+                let unit = UnitService::read(&self.daemon.host.facts, name, true).await?;
+                Ok((Target::Unit(unit.into()), Request::to(Wish::Reload)))
+            }
+            (TargetKind::StaleProxyInContainer, Some(_)) => {
+                Ok((self.read_container(name).await?, Request::to(Wish::Reload)))
+            }
+        }
+    }
+
+    /// All but the start and the restart of a unit, which may outlast the agent.
+    async fn act(&self, target: &Target, permit: Permit, wish: Wish) -> Result<(), String> {
+        let facts = &self.daemon.host.facts;
+        match target {
+            _ if permit == Permit::Continue => target.running().resume(facts).await,
+            Target::Unit(_) => reload_unit(facts, target.name()).await,
+            Target::Container(_) if wish == Wish::Reload => {
+                reload_container(facts, target.name()).await
+            }
+            Target::Container(it) => it.start().await.map_err(|error| error.to_string()),
+            Target::Program(it) => it.start().await,
+        }
+    }
+
+    /// No one has seen this undo. So no service that it restarts may load anything else.
+    async fn pass_gate_with_undo(&self, found: &Explanation) -> Result<(), StepError> {
+        let (host, paths) = (&self.daemon.host, found.undo.iter().map(|it| it.path.clone()));
+        for (name, kind) in host.changes.loaders(&found.involved, &found.undo) {
+            let mut target = match kind {
+                TargetKind::Container | TargetKind::StaleProxyInContainer => {
+                    self.read_container(Some(&name)).await?
+                }
+                TargetKind::Program => {
+                    Target::Program(ProgramService::read(&host.facts, &name).await?.into())
+                }
+                TargetKind::Unit | TargetKind::StaleProxy => {
+                    Target::Unit(UnitService::read(&host.facts, &name, true).await?.into())
+                }
+            };
+            let request =
+                Request { undone: paths.clone().collect(), ..Request::to(Wish::LoadUndo) };
+            self.pass_gate(&name, &mut target, request).await?;
+        }
+        Ok(())
+    }
+
     async fn undo(&self) -> Result<String, StepError> {
         let (daemon, order) = (self.daemon, self.order);
         let (check, approved) = (check_of(daemon, order)?, daemon.agent().approved_change(order));
         let verdict = undo::verdict_after_start(daemon, &check, order.timeout);
         self.in_time(Outcome::Refused, async { must_fail(&check.0, verdict.await) }).await?;
         let approved = match &self.standing_approvals {
-            Some(all) => Some(
-                self.in_time(Outcome::Refused, healing::covered_undo(daemon, all, &check.0))
-                    .await?,
-            ),
+            Some(all) => {
+                let covered = async {
+                    let (edit, found) = healing::covered_undo(daemon, all, &check.0).await?;
+                    self.pass_gate_with_undo(&found).await.map(|()| edit)
+                };
+                Some(self.in_time(Outcome::Refused, covered).await?)
+            }
             None => approved,
         };
         self.in_time(Outcome::Unknown, undo::run(daemon, order.incident, approved, &check)).await
@@ -180,102 +254,9 @@ impl Repair<'_> {
         }
     }
 
-    fn asks(&self) -> bool {
-        let now = self.daemon.now();
-        self.daemon.agent().circumstances(now, self.order, Duration::ZERO).is_approved
-    }
-
-    fn circumstances(&self, facts: &ServiceFacts) -> Circumstances {
-        let down_for = if let Phase::Ended(end) = facts.phase { end.age } else { Duration::ZERO };
-        let now = self.daemon.now();
-        self.daemon.agent().circumstances(now, self.order, down_for)
-    }
-
-    /// `decision` is `Ok` for a server that looks frozen. All its workers may still wait for something that ends.
-    async fn confirm_uselessness(
-        &self,
-        name: &str,
-        running: Running,
-        decision: Result<(), Objection>,
-    ) -> Result<(), StepError> {
-        let (facts, (check, _)) = (&self.daemon.host.facts, check_of(self.daemon, self.order)?);
-        match decision {
-            Err(objection) => {
-                healing::confirm_uselessness(self.daemon, &check, (name, running), &objection).await
-            }
-            Ok(()) if running.is_manager => Err(StepError::spares(name, ReasonToAsk::RunsOthers)),
-            Ok(()) if running.is_suspended(facts).await? => Ok(()),
-            Ok(()) => match running.sign_of_work(facts, name).await? {
-                Some(reason) => Err(StepError::spares(name, reason)),
-                None => confirm_failure(self.daemon, self.order).await,
-            },
-        }
-    }
-
-    /// A person may have taken over while the host has collected its evidence.
-    fn check_same_run(
-        &self,
-        name: &str,
-        run: Option<&ServiceRun>,
-        (facts, history): (&ServiceFacts, &ServiceHistory),
-    ) -> Result<(), StepError> {
-        let now = self.daemon.now();
-        if !is_free_to_act(&self.daemon.agent(), now) {
-            Err(StepError::declined("someone has stopped the repairs meanwhile"))
-        } else if history.run() != run || !matches!(facts.phase, Phase::Running(_)) {
-            Err(StepError::declined(format!("someone has stopped or restarted {name} meanwhile")))
-        } else {
-            Ok(())
-        }
-    }
-
-    /// `may_be_wanted` says that nothing explains an end of the service but a person.
-    async fn check_standing_approval(
-        &self,
-        name: &str,
-        (state, may_be_wanted): (ServiceState, bool),
-        (facts, history): (&ServiceFacts, &ServiceHistory),
-        around: &Circumstances,
-    ) -> Result<(), StepError> {
-        let Some(approvals) = &self.standing_approvals else { return Ok(()) };
-        let is_stopped =
-            may_be_wanted && matches!(facts.phase, Phase::Ended(end) if end.is_intended());
-        healing::check_covered_restart(approvals, name, (state, is_stopped), (history, around))?;
-        match &around.pending_edit {
-            Some(path) => Err(healing::would_load(name, path)),
-            None if matches!(facts.phase, Phase::Running(_)) => {
-                healing::refuse_edit(self.daemon, name).await
-            }
-            None => Ok(()),
-        }
-    }
-
-    async fn check_reload(
-        &self,
-        name: &str,
-        state: ServiceState,
-        service: (&ServiceFacts, &ServiceHistory),
-        around: &Circumstances,
-    ) -> Result<(), StepError> {
-        if state != ServiceState::Serving {
-            return Err(StepError::spares(name, state));
-        } else if !around.is_approved && !may_heal(&self.daemon.agent()) {
-            return Err(StepError::spares(name, ReasonToAsk::AsksFirst));
-        } else if !around.is_approved {
-            healing::refuse_edit(self.daemon, name).await?;
-        }
-        self.check_standing_approval(name, (state, true), service, around).await
-    }
-
-    async fn decline(
-        &self,
-        name: &str,
-        objection: &Objection,
-        log: impl Future<Output = Result<String, String>>,
-    ) -> StepError {
-        let quotes = matches!(objection, Objection::State(state) if state.has_cause_in_log());
-        let cause = if quotes { self.excerpt(name, log.await).await } else { None };
-        StepError::Declined { reason: format!("{name} {objection}"), log: cause }
+    /// From a person, or a standing one.
+    fn has_approval(&self) -> bool {
+        self.daemon.agent().has_approval(self.order)
     }
 
     /// The output of a step reaches all hosts.
@@ -286,25 +267,5 @@ impl Repair<'_> {
             &log.inspect_err(|why| tracing::info!(why, "the log of a service can't be read"))
                 .ok()?,
         )
-    }
-
-    /// Returns the output of a step that has succeeded, and notifies people if it may have had a side effect.
-    fn announce(&self, name: &str, facts: &ServiceFacts, around: &Circumstances) -> String {
-        let Phase::Ended(end) = facts.phase else { return format!("restarted {name}") };
-        let job = (facts.purpose == Purpose::Unclear).then(|| {
-            " It has no restart policy: if it is a job, it now runs a second time.".to_owned()
-        });
-        let edit = around
-            .pending_edit
-            .as_ref()
-            .map(|path| format!(" The start has loaded {path}, which had changed."));
-        let effects: String = job.into_iter().chain(edit).collect();
-        if around.is_approved || effects.is_empty() {
-            return format!("started {name}");
-        }
-        let event = if end.is_intended() { "was down" } else { "had crashed" };
-        let (text, now) = (format!("{name} {event}, and was started.{effects}"), self.daemon.now());
-        self.daemon.agent().send_repair_note(now, self.order.incident, &text);
-        text
     }
 }

@@ -210,6 +210,14 @@ fn purpose_of(details: &Details, exit: Exit) -> Purpose {
     }
 }
 
+impl Container {
+    /// As with `network_mode: service:vpn`. It loses its network when the other one restarts.
+    pub(crate) fn uses_network_of(&self, other: &Self) -> bool {
+        let owner = self.details.host_config.network_mode.strip_prefix("container:");
+        owner.is_some_and(|it| it == other.name() || other.details.id.starts_with(it))
+    }
+}
+
 /// A container right before a step.
 #[derive(Debug)]
 pub struct ContainerService {
@@ -233,6 +241,11 @@ impl ContainerService {
         environment: &Environment,
     ) -> Result<Self, ContainerError> {
         Self::read(host, || Container::of_incident(name, environment)).await
+    }
+
+    pub(crate) async fn again(&self, host: &Facts) -> Result<Self, ContainerError> {
+        let socket = self.container.engine.0.to_string_lossy();
+        Self::read(host, || Container::find(self.name(), Some(&socket))).await
     }
 
     pub(crate) async fn read<F: Future<Output = Result<Container, ContainerError>>>(

@@ -184,6 +184,7 @@ impl App {
         }
         Program {
             id: pm_id.to_string(),
+            forbids_restart: runs_once,
             should_run: !runs_once && (!waits || program.follows_failure),
             ..program
         }

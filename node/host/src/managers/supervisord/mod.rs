@@ -120,6 +120,8 @@ fn program(row: Node<'_, '_>, log: &str) -> Option<Program> {
     };
     Some(Program {
         should_run: !is_done,
+        // It restarts any other program after an unexpected end.
+        forbids_restart: matches!(phase, Phase::Ended(end) if !end.is_intended()),
         ..Program::new(id_in(row)?, text("pid")?.parse().ok()?, phase, started, exit)
     })
 }

@@ -10,7 +10,7 @@ use super::{
 use crate::{
     managers::engines::quadlets,
     recording,
-    services::{activity, configuration, data_space, databases, members},
+    services::{activity, data_space, databases, members},
     system::{
         Facts,
         service_memory::{uptime, wall_clock},
@@ -20,17 +20,12 @@ use node_disk::blocking::run_blocking;
 use protocol::{
     document::command::Command,
     service::{
-        Activity, Circumstances, Ending, Phase, Purpose, ServiceAction, ServiceFacts,
-        ServiceHistory, ServiceRun,
+        Activity, Ending, Phase, Purpose, ServiceAction, ServiceFacts, ServiceHistory, ServiceRun,
     },
 };
+use protocol_watch::gate::Rival;
 use serde::{Deserialize, Serialize};
-use std::{
-    net::Ipv4Addr,
-    path::PathBuf,
-    sync::Arc,
-    time::{Duration, SystemTime},
-};
+use std::{net::Ipv4Addr, sync::Arc, time::Duration};
 use tokio::time::sleep;
 
 /// These decide where PostgreSQL runs.
@@ -217,14 +212,15 @@ impl UnitService {
         Ok(later)
     }
 
-    /// Adds the units that are in the way of its start, and finds those that start with it.
-    pub async fn add_related_units(&mut self, around: &mut Circumstances) -> Result<(), String> {
-        self.companions = super::relations::add(self.host.systemd(), &self.state, around).await?;
-        Ok(())
+    /// Also finds the units that start with it.
+    pub(crate) async fn rival(&mut self) -> Result<Option<Rival>, String> {
+        let found = super::relations::of(self.host.systemd(), &self.state).await?;
+        self.companions = found.companions;
+        Ok(found.rival)
     }
 
-    /// A change that the next start would load: in these paths, or in the files that the unit names.
-    pub async fn pending_edit(&self, paths: &[String]) -> Result<Option<PathBuf>, String> {
+    /// The patterns of the files that only a start loads, and of those that a reload loads too. `paths` are among those.
+    pub(crate) fn named_files(&self, paths: &[String]) -> (Vec<String>, Vec<String>) {
         let state = &self.state;
         let is_setting = |word: &&str| {
             word.starts_with("/etc/")
@@ -242,17 +238,10 @@ impl UnitService {
         let reloaded: Vec<String> =
             arguments.filter(is_setting).map(glob::Pattern::escape).chain(paths.to_vec()).collect();
         let mut of_unit = Vec::from_iter(state.files().cloned());
-        // Generators write their files again for each `daemon-reload`, and packages bring no edits.
-        of_unit.retain(|path| path.starts_with("/etc/"));
+        // Generators write their files again for each `daemon-reload`.
+        of_unit.retain(|path| !path.starts_with("/run/"));
         of_unit.extend(state.environment_files().map(str::to_owned));
-        let started = state.active_enter;
-        let [started, loaded] = [started, self.history.loaded.unwrap_or(started)]
-            .map(|at| SystemTime::now() - uptime().saturating_sub(at));
-        let search = move || {
-            Ok(configuration::changed(&of_unit, started)?
-                .or(configuration::changed(&reloaded, loaded)?))
-        };
-        run_blocking(search).await.map_err(|error| error.to_string())?
+        (of_unit, reloaded)
     }
 
     /// Starts it if it has ended, and restarts it otherwise.

@@ -9,7 +9,8 @@ use crate::{
     managers::program::{ManagerError, Program},
     system::service_memory::uptime,
 };
-use protocol::service::{Circumstances, Phase, Purpose, ServiceRun};
+use protocol::service::{Phase, Purpose, ServiceRun};
+use protocol_watch::gate::Rival;
 use std::{collections::BTreeSet, path::Path};
 
 pub(crate) fn lingers(user: &str) -> bool {
@@ -54,20 +55,19 @@ pub(crate) async fn list(
             pid: state.main_pid,
             cgroup: Some(state.control_group.clone()),
             should_run: state.starts_at_boot() && state.triggered_by.is_empty(),
+            forbids_restart: false,
             facts,
         });
     }
     Ok(all)
 }
 
-/// Adds the units that are in the way of its start.
-pub(crate) async fn add_related_units(
+pub(crate) async fn rival(
     systemd: &Systemd,
     program: &Program,
-    around: &mut Circumstances,
-) -> Result<(), ManagerError> {
+) -> Result<Option<Rival>, ManagerError> {
     let state = systemd.unit(&program.id).await?;
-    Ok(super::relations::add(systemd, &state, around).await.map(drop)?)
+    Ok(super::relations::of(systemd, &state).await?.rival)
 }
 
 pub(crate) async fn start(systemd: &Systemd, program: &Program) -> Result<(), ManagerError> {

@@ -1,0 +1,199 @@
+//! Brings the gate each fact that it asks for, until it has decided.
+
+use super::{Repair, check_of, confirm_failure};
+use crate::{
+    changes::{diagnoses, risks},
+    steps::step_error::StepError,
+};
+use node_host::{
+    internal::{Running, unloaded_edit},
+    services::{Target, uptime},
+};
+use protocol::{
+    document::spec::ProbeSpec,
+    internal::{RepairClaim, RepairKind, is_free_to_act, may_heal},
+    service::{Phase, ServiceState},
+};
+use protocol_watch::{
+    gate::{Case, Consent, Evidence, Fact, Failure, Halt, LastLook, Permit, Question, Wish},
+    internal::{ReasonToAsk, Suspect},
+};
+use std::{collections::BTreeSet, time::Duration};
+
+/// What a step wants to do with a service.
+pub(super) struct Request<'a> {
+    pub(super) wish: Wish,
+    pub(super) heals: bool,
+    /// Its state, if the step knows more than the facts of its manager.
+    pub(super) state: Option<ServiceState>,
+    /// Further paths of its settings, and those that an undo has just restored.
+    pub(super) configuration: &'a [String],
+    pub(super) undone: BTreeSet<String>,
+}
+
+impl Request<'_> {
+    pub(super) const fn to(wish: Wish) -> Self {
+        Self { wish, heals: false, state: None, configuration: &[], undone: BTreeSet::new() }
+    }
+}
+
+impl Repair<'_> {
+    /// `name` is that in the step. After a slow decision, the target has the latest facts.
+    pub(super) async fn pass_gate(
+        &self,
+        name: &str,
+        target: &mut Target,
+        request: Request<'_>,
+    ) -> Result<Permit, StepError> {
+        let (host, mut case) = (&self.daemon.host, self.case(name, target, &request).await?);
+        let (facts, mut suspect) = (&host.facts, None);
+        loop {
+            let question = match case.decide() {
+                Ok(permit) => return Ok(permit),
+                Err(Halt::Ask(reason)) => return Err(self.decline(name, target, reason).await),
+                Err(Halt::Need(question)) => question,
+            };
+            let evidence = &mut case.evidence;
+            match question {
+                Question::Rivals => evidence.rivals = target.rival().await.into(),
+                Question::Unloaded => {
+                    let Request { configuration, undone, .. } = &request;
+                    let found =
+                        unloaded_edit((&host.changes, facts), target, configuration, undone);
+                    evidence.unloaded = Box::pin(found).await.into();
+                }
+                Question::Suspension => {
+                    evidence.suspension = target.running().suspension(facts).await.into();
+                }
+                Question::Tenants => evidence.tenants = target.tenants(facts).await.into(),
+                Question::StartRisk => {
+                    evidence.start_risk = match target.missing_part() {
+                        None => risks::of_start(self.daemon, target.name()).await.into(),
+                        missing => Fact::Known(missing),
+                    };
+                }
+                Question::Failure => {
+                    evidence.failure = Box::pin(self.failure(target, &mut suspect)).await.into();
+                }
+                Question::Progress => {
+                    let running = target.running();
+                    let alone = || running.suspect(facts, Suspect::default());
+                    let suspect = suspect.clone().unwrap_or_else(alone);
+                    evidence.progress = running.progress(facts, &suspect).await.into();
+                }
+                Question::LastLook => {
+                    let last_look = Box::pin(self.last_look(target, suspect.as_ref())).await.into();
+                    let (rivals, unloaded, tenants) = Default::default();
+                    *evidence =
+                        Evidence { last_look, rivals, unloaded, tenants, ..evidence.clone() };
+                }
+            }
+        }
+    }
+
+    async fn case(
+        &self,
+        name: &str,
+        target: &Target,
+        request: &Request<'_>,
+    ) -> Result<Case, String> {
+        let (host, facts, history) = (&self.daemon.host.facts, target.facts(), target.history());
+        let (left_down, now) = (target.left_down(host).await?, self.daemon.now());
+        let down_for = if let Phase::Ended(end) = facts.phase { end.age } else { Duration::ZERO };
+        let claim = RepairClaim {
+            service: name.to_owned(),
+            repair: RepairKind::Restart,
+            edit: None,
+            prevents_start: false,
+        };
+        let consent = match &self.standing_approvals {
+            // The undo has found its own approval.
+            Some(all) => Consent::StandingApproval {
+                names_service: request.wish == Wish::LoadUndo
+                    || all.iter().any(|it| it.covers(&claim)),
+            },
+            None if self.has_approval() => Consent::Person,
+            None => Consent::None,
+        };
+        let (intent, agent) = (target.intent(host), self.daemon.agent());
+        Ok(Case {
+            wish: request.wish,
+            consent,
+            heals: request.heals,
+            asks_first: !may_heal(&agent),
+            was_paused: agent.was_paused(now, self.order, down_for),
+            state: request.state.unwrap_or_else(|| facts.state(history, uptime())),
+            facts: facts.clone(),
+            history: history.clone(),
+            intent,
+            left_down,
+            evidence: Evidence::default(),
+        })
+    }
+
+    /// Investigates the check of the incident. `suspect` gets the sites and the probe that show the failure.
+    async fn failure(
+        &self,
+        target: &Target,
+        suspect: &mut Option<Suspect>,
+    ) -> Result<Result<Failure, ReasonToAsk>, String> {
+        let (facts, (check, _)) = (&self.daemon.host.facts, check_of(self.daemon, self.order)?);
+        let found = diagnoses::find_restart(self.daemon, &check.name).await?;
+        let Some(found) = found.filter(|it| it.suspect.name == target.name()) else {
+            let state = target.facts().state(target.history(), uptime());
+            let is_vague = state == ServiceState::Serving;
+            return Ok(Err(if is_vague {
+                ReasonToAsk::NoSuspect
+            } else {
+                ReasonToAsk::State(state)
+            }));
+        };
+        if let Some(reason) = found.reason_to_ask {
+            return Ok(Err(reason));
+        }
+        let is_probe = matches!(check.probe, ProbeSpec::Http(_) | ProbeSpec::Container(_));
+        let own = Suspect { probe: is_probe.then_some(check.name), ..found.suspect };
+        let own = suspect.insert(target.running().suspect(facts, own));
+        let stall = Running::stall_since(facts, own, Duration::ZERO).await;
+        Ok(stall.map(|stall| Failure { stall, is_spent: found.is_spent }))
+    }
+
+    /// A long job may have ended meanwhile, or a person may have taken over.
+    async fn last_look(
+        &self,
+        target: &mut Target,
+        suspect: Option<&Suspect>,
+    ) -> Result<LastLook, String> {
+        let (facts, since) = (&self.daemon.host.facts, uptime());
+        facts.forget();
+        let recovery = match suspect {
+            Some(suspect) => Running::stall_since(facts, suspect, since).await.err(),
+            // Its processes have only just been observed.
+            None if self.standing_approvals.is_some() => None,
+            None => match confirm_failure(self.daemon, self.order).await {
+                Ok(()) => None,
+                Err(StepError::Declined { .. }) => Some(ReasonToAsk::Recovered),
+                Err(StepError::Failed(why) | StepError::Unfinished(_, why)) => return Err(why),
+            },
+        };
+        let before = std::mem::replace(target, target.again(facts).await?);
+        let now = self.daemon.now();
+        Ok(LastLook {
+            is_same_run: target.runs() && target.history().run() == before.history().run(),
+            is_free_to_act: is_free_to_act(&self.daemon.agent(), now),
+            recovery,
+        })
+    }
+
+    async fn decline(&self, name: &str, target: &Target, reason: ReasonToAsk) -> StepError {
+        let quotes = matches!(reason, ReasonToAsk::State(state) if state.has_cause_in_log());
+        let log = match target {
+            Target::Unit(it) if quotes => self.excerpt(name, it.last_lines().await).await,
+            Target::Container(it) if quotes => {
+                self.excerpt(name, it.last_lines().await.map_err(|error| error.to_string())).await
+            }
+            Target::Unit(_) | Target::Container(_) | Target::Program(_) => None,
+        };
+        StepError::Declined { reason: format!("{name} {reason}"), log }
+    }
+}

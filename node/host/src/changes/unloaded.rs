@@ -1,0 +1,217 @@
+//! Finds what the next start of a service would load for the first time.
+//!
+//! A start after a crash must not wait. So this only reads the inodes of the service's own files, and turns to the record
+//! if one of them is newer than the last good load.
+
+use super::{
+    Changes,
+    file_kinds::is_packaged,
+    identity,
+    loads::{self, before_now},
+    lookup::Lookup,
+    packages,
+    scan::{Walk, time_of},
+    service_files,
+    store::HISTORY,
+};
+use crate::{
+    managers::programs::is_program,
+    services::{
+        Target,
+        configuration::{self, changed_at},
+        open_logs::is_log_path,
+        uptime,
+    },
+    system::{Facts, service_memory::wall_clock},
+};
+use node_disk::blocking::run_blocking;
+use protocol::{service::Phase, types::time::Timestamp};
+use protocol_changes::{
+    Root, Scope, Service, Undo,
+    internal::{LoadTimes, NewerFile, NextLoad},
+};
+use protocol_watch::{gate::Unloaded, internal::TargetKind};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs::Metadata,
+    os::unix::fs::MetadataExt,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::{Duration, UNIX_EPOCH},
+};
+
+/// The same load is computed from two clocks.
+const SAME_LOAD: Duration = Duration::from_secs(1);
+
+/// The entries whose inodes are newer than their load. A folder only shows that an entry may be gone.
+#[derive(Default)]
+struct Newer {
+    files: BTreeMap<String, NewerFile>,
+    has_folder: bool,
+}
+
+/// `configuration` has further paths of its settings. The paths of `undone` don't count.
+pub async fn unloaded_edit(
+    (changes, facts): (&Changes, &Facts),
+    target: &Target,
+    configuration: &[String],
+    undone: &BTreeSet<String>,
+) -> Result<Option<Unloaded>, String> {
+    let (name, private) = (target.name().to_owned(), changes.private.clone());
+    let service = match changes.known_service(&name) {
+        Some(service) => service,
+        None => examine(facts, target, &private).await?,
+    };
+    let times = load_times(facts, target, &service);
+    let (of_start, of_reload) = match target {
+        Target::Unit(unit) => unit.named_files(configuration),
+        Target::Container(_) | Target::Program(_) => Default::default(),
+    };
+    let search = run_blocking(move || {
+        let mut newer = Newer::of_roots(&service, times, &private);
+        newer.add_named(&of_start, times.code)?;
+        newer.add_named(&of_reload, times.settings)?;
+        newer.files.retain(|path, _| !service.written.contains(path) && !is_log_path(path));
+        Ok::<_, String>((newer, service, private))
+    });
+    let (Newer { files: newer, has_folder }, service, private) =
+        search.await.map_err(|error| error.to_string())??;
+    if newer.is_empty() && !has_folder {
+        return Ok(None);
+    }
+    let mut recorder = Arc::clone(&changes.recorder).lock_owned().await;
+    let (store, undone) = (changes.store.clone(), undone.clone());
+    let is_database = target.history().is_database;
+    let search = run_blocking(move || {
+        if let Some(package) = packages::unconfigured(&Vec::from_iter(newer.keys()))? {
+            return Ok(Some(Unloaded::Package(package)));
+        }
+        recorder.hurry();
+        let history = recorder.scan(&store, BTreeMap::new(), &private, wall_clock());
+        // The scan has heard of further files that the service has written.
+        let (history, services) =
+            (history.unwrap_or_else(|| store.load(HISTORY)), &recorder.services);
+        let load = NextLoad {
+            history: &history,
+            services,
+            host: &Lookup(&store, services),
+            name: &name,
+            service: services.get(&name).unwrap_or(&service),
+            is_database,
+            times,
+            newer: &newer,
+        };
+        let mut all = load.changes().filter(|it| !undone.contains(*it) && !is_log_path(it));
+        let found = all.find(|it| !is_packaged(it) && !packages::is_as_shipped(it));
+        Ok(found.map(|it| Unloaded::Change(it.to_owned())))
+    });
+    search.await.map_err(|error| error.to_string())?
+}
+
+impl Changes {
+    /// Those of these services that load a file of this undo.
+    pub fn loaders(&self, involved: &[String], undo: &[Undo]) -> Vec<(String, TargetKind)> {
+        let loader = |name: &String| {
+            let service = self.known_service(name)?;
+            undo.iter().find(|it| !service.only_accesses(&it.path))?;
+            let kind = match (service.is_container, is_program(name)) {
+                // Its unit has the same files.
+                (true, _) if service.manager.is_some() => return None,
+                (true, _) => TargetKind::Container,
+                (false, true) => TargetKind::Program,
+                (false, false) => TargetKind::Unit,
+            };
+            Some((name.clone(), kind))
+        };
+        involved.iter().filter_map(loader).collect()
+    }
+}
+
+/// For a service that the record doesn't know yet. Its manager still names most of its files.
+async fn examine(facts: &Facts, target: &Target, private: &[PathBuf]) -> Result<Service, String> {
+    let (proc, private) = (facts.places().proc.clone(), private.to_vec());
+    let mut service = Service::default();
+    let found = match target {
+        Target::Unit(unit) => {
+            let state = Arc::clone(&unit.state);
+            run_blocking(move || {
+                service_files::of_unit(&mut service, &state, None, &proc, &private);
+                service
+            })
+            .await
+        }
+        Target::Container(it) => {
+            let container = it.container.clone();
+            run_blocking(move || {
+                service_files::of_container(&mut service, &container, &proc, &private);
+                service
+            })
+            .await
+        }
+        Target::Program(_) => return Err("its files are not known yet".to_owned()),
+    };
+    found.map_err(|error| error.to_string())
+}
+
+fn load_times(facts: &Facts, target: &Target, service: &Service) -> LoadTimes {
+    let date = |at: Duration| before_now(uptime().saturating_sub(at));
+    let started = date(target.started());
+    if !target.has_come_up() {
+        // A manager keeps the time of the last run if a start fails before its main process.
+        let has_run = matches!(target.facts().phase, Phase::Ended(end) if end.ran_for.is_zero());
+        let mut earlier = service.loads().iter().copied();
+        let good = earlier.rfind(|at| has_run || at.plus(SAME_LOAD) < started).unwrap_or(started);
+        return LoadTimes { code: good, settings: good };
+    }
+    let (reloaded, has_preparation) = match target {
+        Target::Unit(unit) => {
+            let latest = target.runs().then(|| loads::loaded(&facts.places().proc, &unit.state));
+            let latest = latest.filter(|_| !unit.state.has_failed_reload());
+            (latest.max(unit.history.loaded).map(date), !unit.state.exec_start_pre.is_empty())
+        }
+        Target::Container(_) | Target::Program(_) => (None, false),
+    };
+    let settings = reloaded.max(service.loads().last().copied()).unwrap_or(started).max(started);
+    // A reload may replace the code, but it runs no migration.
+    LoadTimes { code: if has_preparation { started } else { settings }, settings }
+}
+
+impl Newer {
+    /// This call blocks.
+    fn of_roots(service: &Service, times: LoadTimes, private: &[PathBuf]) -> Self {
+        let is_loaded = |it: &&Root| {
+            matches!(it.scope, Scope::Tree | Scope::Application)
+                && !service.served.contains(&it.path)
+        };
+        let roots = BTreeSet::from_iter(service.roots.iter().filter(is_loaded).cloned());
+        let around = [service.written.clone(), roots.iter().map(|it| it.path.clone()).collect()];
+        let mut newer = Self::default();
+        for (path, found) in Walk::around(around, BTreeMap::new(), &roots, private).paths {
+            if let Some(file) = found.file.filter(|_| !service.only_accesses(&path)) {
+                let loaded = times.of(service.role_of(&path));
+                newer.add(path, &file, loaded, false);
+            }
+        }
+        newer
+    }
+
+    /// This call blocks.
+    fn add_named(&mut self, patterns: &[String], loaded: Timestamp) -> Result<(), String> {
+        let since = UNIX_EPOCH + loaded.since(Timestamp::default());
+        for (path, file) in configuration::changed(patterns, since)? {
+            self.add(path.to_string_lossy().into_owned(), &file, loaded, true);
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, path: String, file: &Metadata, loaded: Timestamp, is_named: bool) {
+        let whole = identity::last_change(Path::new(&path));
+        let at = time_of(whole.unwrap_or_else(|| changed_at(file)));
+        if at > loaded && file.is_dir() && whole.is_none() {
+            self.has_folder = true;
+        } else if at > loaded {
+            let is_loaded_for_sure = is_named || !file.is_file();
+            self.files.insert(path, NewerFile { at, uid: file.uid(), is_loaded_for_sure });
+        }
+    }
+}
