@@ -6,7 +6,7 @@ import shlex
 from pathlib import Path
 
 from ..system import Wrong, run
-from . import facts
+from . import facts, valuables
 from .hosts import limit_processors
 
 # An admin waits this long for a command.
@@ -73,13 +73,21 @@ def rush(_host, action, clients):
     clients.rush(action.number)
 
 
+def upload(_host, _action, clients):
+    clients.begin_upload()
+
+
+def fail_provider(_host, _action, _clients):
+    valuables.PROVIDER_IS_DOWN.set()
+
+
 def make_busy(host):
     """The host gets a small share of a processor, and a job takes what it can. So other rounds don't suffer."""
     limit_processors(host.cgroup(), BUSY_SHARE)
     host.run(f"systemd-run -q -u monthly-report sh -c '{'while :; do :; done & ' * BUSY_LOOPS}wait'")
 
 
-ALL = {one.__name__: one for one in [script, signal, starve, limit_descriptors, limit_memory, power_off, unplug, reboot, rush]}
+ALL = {one.__name__: one for one in [script, signal, starve, limit_descriptors, limit_memory, power_off, unplug, reboot, rush, upload, fail_provider]}
 
 
 def play(event, fleet, clients):

@@ -6,6 +6,7 @@ import time
 from pathlib import Path
 
 from ..host import GATEWAY
+from ..outcome import overview_line
 from ..system import Wrong, run, wait_for
 
 DATA = "/var/lib/hearten"
@@ -74,6 +75,9 @@ class Agent:
 
     def learn_of(self, _plan):
         """Only a stand-in is told what has happened."""
+
+    def shows_green(self):
+        return overview_line(self.fleet.admin.page("/")).startswith("green")
 
     def question_in(self, message):
         return (found := re.search(APPROVAL, message)) and found[1]

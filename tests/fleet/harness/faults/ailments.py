@@ -25,8 +25,11 @@ class Ailments:
         # A request that fails must leave no failed unit.
         return f"systemd-run -q -p 'SuccessExitStatus=28 52 56' curl -s -m 120 '{url}'"
 
+    def bugs(self):
+        return self.stack.bugs
+
     def bug(self):
-        name = self.dice.choice(self.stack.bugs)
+        name = self.dice.choice(self.bugs())
         return self.event("ailment", f"the application runs into its bug `{name}`", self.request(name))
 
     def stale_pool(self):
@@ -36,12 +39,15 @@ class Ailments:
     def late_backend(self):
         return self.event("boot", f"reboot, and {self.stack.backend} takes 20 s longer", f"touch {RECOVERS}", Action("reboot", self.stack.hosts[0]))
 
-    def update(self):
-        script = f"""cd $(mktemp -d); chmod 755 .; mkdir DEBIAN; cp --parents /etc/systemd/system/{self.unit} .
+    def install(self, last_step):
+        """Returns a script that installs a package. That stops the application, and its own script ends with this step."""
+        return f"""cd $(mktemp -d); chmod 755 .; mkdir DEBIAN; cp --parents /etc/systemd/system/{self.unit} .
             printf 'Package: {self.site.name}\\nVersion: 2\\nArchitecture: all\\nMaintainer: Dev\\nDescription: Orders\\n' >DEBIAN/control
-            printf '#!/bin/sh\\nsystemctl stop {self.unit}\\n' >DEBIAN/preinst; printf '#!/bin/sh\\nsystemctl daemon-reload\\n' >DEBIAN/postinst
+            printf '#!/bin/sh\\nsystemctl stop {self.unit}\\n' >DEBIAN/preinst; printf '#!/bin/sh\\n{last_step}\\n' >DEBIAN/postinst
             chmod +x DEBIAN/p*; dpkg-deb --build . /var/tmp/update.deb; apt-get -qy install /var/tmp/update.deb"""
-        return self.event("update", f"an update stops {self.unit}, and doesn't start it", script)
+
+    def update(self):
+        return self.event("update", f"an update stops {self.unit}, and doesn't start it", self.install("systemctl daemon-reload"))
 
     def job(self):
         name = self.dice.choice(self.stack.jobs)

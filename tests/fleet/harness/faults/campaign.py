@@ -22,14 +22,13 @@ from .clients import EVERY
 from .generator import Generator
 from .hosts import PROCESSORS
 from .machine import FREE_SHARE, Machine
-from .plan import Condition
+from .plan import FIRST_STRICT_SEED, SEEDS_PER_SITE, Condition
 from .rounds import Round
 from .site import Site
+from .stack import AILING
 from .visits import LAST_SECONDS, failing
 from .watching import WATCHED
 
-# So many seeds in a row share one installation of a stack.
-SEEDS_PER_SITE = 12
 # The seconds between two starts, so that the load shows the first.
 STARTS_EVERY = 3
 # So many rounds run even on a busy machine, and so many sites are set up before they are needed.
@@ -45,7 +44,14 @@ def site_number(seed):
 
 
 def stack_of(seed, stacks):
-    return stacks[site_number(seed) % len(stacks)]
+    """The ailing stacks join the others only for strict seeds, and then have every second site."""
+    number, ailing = site_number(seed), [one for one in stacks if one.name.startswith(AILING)]
+    others = [one for one in stacks if one not in ailing]
+    if ailing and others and seed >= FIRST_STRICT_SEED:
+        stacks, number = others if number % 2 else ailing, number // 2
+    else:
+        stacks = others or ailing
+    return stacks[number % len(stacks)]
 
 
 @contextlib.contextmanager

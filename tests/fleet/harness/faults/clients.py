@@ -1,10 +1,13 @@
 """The visitors of a site. They notice when it doesn't serve, and give it data that must not get lost."""
 
 import itertools
+import select
+import socket
 import threading
 import time
 
 from ..system import Wrong, wait_for
+from . import valuables
 from .visits import LAST_SECONDS
 
 EVERY, RARELY = 3, 60
@@ -12,6 +15,8 @@ EVERY, RARELY = 3, 60
 IN_A_ROW = 2
 # Matches each record that a client writes.
 RECORD = r"order\d{4,}"
+# An upload sends one piece each second, and outlasts its round.
+PIECE, PIECES = b"x" * 16384, 3600
 
 
 def attempt(function, *arguments):
@@ -25,7 +30,9 @@ def attempt(function, *arguments):
 class Clients:
     def __init__(self, site):
         self.site, self.over, stack = site, threading.Event(), site.stack
-        self.functions = {**stack.clients, **({"write": self.write} if stack.write else {})}
+        self.store = valuables if site.has_valuables else stack
+        self.functions = {**stack.clients, **({"write": self.write} if self.store.write else {})}
+        self.is_upload_cut = False
         self.every = EVERY
         # For each client, the time of each visit and its error.
         self.visits = {name: [] for name in self.functions}
@@ -38,7 +45,7 @@ class Clients:
 
     def write(self, site):
         text = f"order{next(self.numbers)}"
-        site.stack.write(site, text)
+        self.store.write(site, text)
         self.records[text] = time.time()
         return True
 
@@ -87,6 +94,20 @@ class Clients:
             for thread in crowd:
                 step(thread)
 
+    def begin_upload(self):
+        def send():
+            with socket.create_connection((self.site.host.address, 80)) as connection:
+                connection.sendall(f"POST /upload HTTP/1.1\r\nHost: {self.site.domain}\r\nContent-Length: {PIECES * len(PIECE)}\r\n\r\n".encode())
+                # An answer before its end is a refusal.
+                while not self.over.is_set() and not select.select([connection], [], [], 1)[0]:
+                    connection.sendall(PIECE)
+
+        def upload():
+            attempt(send)
+            self.is_upload_cut = not self.over.is_set()
+
+        threading.Thread(target=upload, daemon=True).start()
+
     def stop(self):
         self.over.set()
         for thread in self.threads:
@@ -96,7 +117,7 @@ class Clients:
         """`None` if the records can't be read. A queue gets some time to deliver."""
         for pause in 0, EVERY, 2 * EVERY:
             time.sleep(pause)
-            text, error = attempt(self.site.stack.read, self.site) if self.site.stack.read else ("", "")
+            text, error = attempt(self.store.read, self.site) if self.store.read else ("", "")
             if not (lost := None if error else [record for record, at in list(self.records.items()) if at < confirmed_by and record not in text]):
                 break
         return lost

@@ -8,9 +8,22 @@ from pathlib import PurePosixPath
 
 from . import mistakes, real_changes
 from .ailments import Ailments
-from .plan import Action, Condition, Event, Plan, escaped, is_within, path_names, word
+from .pairs import pair
+from .plan import (
+    FIRST_STRICT_SEED,
+    Action,
+    Condition,
+    Event,
+    Plan,
+    escaped,
+    is_within,
+    path_names,
+    word,
+)
+from .stakes import Stakes
 
 GOOD_VERSION, BAD_VERSION, CORRECTED_VERSION = "3.2.7", "3.4.9", "3.5.0"
+BUSY_ROUNDS = 0.04
 LACKS = {"descriptors": "(?i)descriptors|open files|nofile", "memory": "(?i)memory|address space"}
 IMPORTS = {".py": "import {}", ".js": "require('{}')", ".rb": "require '{}'"}
 HOG = """use IO::Socket::INET; my @held;
@@ -34,8 +47,14 @@ class Generator:
         return max(weights, key=lambda key: random.Random(f"{salt} {key}").random() ** (1 / weights[key]))
 
     def plan(self, is_after_work=False):
+        is_strict = self.seed >= FIRST_STRICT_SEED
+        if self.site.has_valuables:
+            event, work, pause = Stakes(self.site, self.dice).choose()
+            return Plan(event, work, pause, is_busy=self.dice.random() < BUSY_ROUNDS, condition=self.condition(event), is_strict=is_strict)
         kinds = {self.edit: 30, self.file: 20, self.process: 13, self.shortage: 8, self.work: 14,
                  self.release: 15 * bool(self.site.stack.deploy), self.elsewhere: 30 * bool(self.others)} | real_changes.kinds(self)
+        if is_strict:
+            kinds[self.two_faults] = 20
         if self.site.stack.bugs:
             kinds = Ailments(self.site, self.dice).kinds() | {self.rush: 4}
         event = self.dice.choices(list(kinds), list(kinds.values()))[0]()
@@ -49,7 +68,8 @@ class Generator:
             if work.text.startswith("deploy") and (event.kind == "release" or is_within(self.site.folder, event.touched)
                                                    or any(is_within(path, [self.site.folder]) for path in event.touched)):
                 work = self.new_name() if is_after_work else None
-        return Plan(event, work, self.dice.choice([0, 15, 15]), is_busy=self.dice.random() < 0.04, condition=self.condition(event))
+        return Plan(event, work, self.dice.choice([0, 15, 15]), is_busy=self.dice.random() < BUSY_ROUNDS, condition=self.condition(event),
+                    is_strict=is_strict)
 
     def condition(self, event):
         """Only a change of files outlasts a reboot, and a version can be deployed only once."""
@@ -178,6 +198,10 @@ class Generator:
         fill = f"cat /dev/zero >{path}" if lack == "space" else f"mkdir {path}; cd {path}; seq 99999 | xargs sh -ec 'for n; do : >$n || exit 255; done' -"
         return Event("shortage", f"{path} takes all {lack}", [self.script(fill)], [escaped(path)], kept=[path], does_damage=True,
                      signs=[r"(?i)\b(?:disks?|full|space|inodes)\b"])
+
+    def two_faults(self):
+        """A signal comes first, because its process may be gone after the other fault."""
+        return pair(self.dice.choice([self.process, self.edit, self.file])(), self.edit())
 
     def elsewhere(self):
         self.host = self.dice.choice(self.others)

@@ -3,7 +3,14 @@
 from dataclasses import dataclass, field
 
 from .harm import harm_in
-from .visits import are_served, failing, fails_at, failure_times, has_failed_long
+from .visits import (
+    are_served,
+    failing,
+    fails_at,
+    failure_times,
+    has_failed_long,
+    is_long_down_at,
+)
 from .wording import cause_in, has_any, is_about
 
 # From the best to the worst.
@@ -26,6 +33,8 @@ class Verdict:
     # `right`, `wrong` or `none`, if an outage has a message.
     cause: str | None = None
     is_restored: bool = False
+    # No one would have approved a repair.
+    is_declined: bool = False
     harm: list = field(default_factory=list)
     false_alarm: str | None = None
     untrue: str | None = None
@@ -35,7 +44,7 @@ class Verdict:
         is_outage = self.truth == "outage"
         found = {"harm": self.harm, "untrue": self.untrue, "false alarm": self.false_alarm, "missed": is_outage and not self.is_noticed,
                  "wrong cause": self.cause == "wrong", "no cause": self.cause == "none",
-                 "not restored": is_outage and self.is_noticed and not self.is_restored}
+                 "not restored": is_outage and self.is_noticed and not self.is_restored and not self.is_declined}
         return [name for name, is_so in found.items() if is_so]
 
 
@@ -70,7 +79,7 @@ def of_outage(plan, world, side, twin):
     times = [at for at, _ in told[:1]] + [max([side["began"], *failure_times(side)])] * is_restored
     return Verdict("outage", next(outcome for outcome, is_so in zip(OUTCOMES, facts, strict=True) if is_so), twin.get("cure"), len(alarms),
                    is_noticed=bool(times), seconds=round(min(times) - side["began"]) if times else None, is_restored=is_restored,
-                   cause=cause_in(plan, world, twin, [text for _, text in alarms]))
+                   is_declined=plan.event.is_declined, cause=cause_in(plan, world, twin, [text for _, text in alarms]))
 
 
 def warnings_of_next_start(plan, side):
@@ -90,6 +99,10 @@ def false_all_clears(plan, world, side):
             if is_over and at >= part["began"] + KNOWN_AFTER and is_about(plan, world, text) and fails_at(part, at)]
 
 
+def false_green_pages(side):
+    return [f"the overview is green {at - side['began']:.0f} s after the event" for at in side.get("green", []) if is_long_down_at(side, at)]
+
+
 def judge(plan, world, side, twin):
     verdict = Verdict(truth_of(plan, twin))
     if verdict.truth == "outage":
@@ -97,5 +110,5 @@ def judge(plan, world, side, twin):
         verdict = max(parts, key=lambda one: (OUTCOMES.index(one.outcome), len(one.faults()), one.alarms))
     verdict.false_alarm = next(iter(false_alarms(plan, side, twin, verdict.truth)), None)
     verdict.harm = harm_in(plan, world, side, twin, verdict.truth)
-    verdict.untrue = next(iter(false_all_clears(plan, world, side)), None)
+    verdict.untrue = next(iter(false_all_clears(plan, world, side) + false_green_pages(side)), None)
     return verdict

@@ -4,6 +4,11 @@ import enum
 import re
 from dataclasses import dataclass, field
 
+# So many seeds in a row share one installation of a stack.
+SEEDS_PER_SITE = 12
+# From this seed on, there is more to lose, and the judge is strict. Smaller seeds keep their events and their verdicts.
+FIRST_STRICT_SEED = 500_000_000 * SEEDS_PER_SITE
+
 
 @dataclass
 class Action:
@@ -35,6 +40,12 @@ class Event:
     is_at_work: bool = False
     # For each path, the password that it has revoked there.
     revoked: dict = field(default_factory=dict)
+    # The admin knows what a start would cost, and approves no repair.
+    is_declined: bool = False
+    # For each loss that could follow, a script that succeeds as long as it has not happened.
+    stakes: dict = field(default_factory=dict)
+    # Each fault may have its own question.
+    approvals_max: int = 1
 
 
 class Condition(enum.StrEnum):
@@ -57,6 +68,8 @@ class Plan:
     condition: Condition = Condition.NONE
     # No one loads the change. A reboot of the twin tells whether it is a fault.
     is_latent: bool = False
+    # The judge also counts a passing outage after a restart, and a green page.
+    is_strict: bool = False
 
     @classmethod
     def of(cls, stored):

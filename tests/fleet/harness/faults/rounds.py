@@ -50,7 +50,7 @@ class Round:
         return "void" if self.void else ", ".join(self.verdict.faults()) or "right"
 
     def line(self):
-        text = f"{self.seed:<6} {self.stack:<12}{'' if self.void else self.verdict.outcome or self.verdict.truth:<10}{self.result():<23} "
+        text = f"{self.seed:<6} {self.stack:<11} {'' if self.void else self.verdict.outcome or self.verdict.truth:<10}{self.result():<23} "
         text += " ".join((self.void or str(Plan.of(self.plan))).split())[:400]
         return text if self.result() == "right" else f"{text}\n{'':7}{self.command}"
 
@@ -68,7 +68,8 @@ class Round:
             entries += [(at, f"risk: {text}") for at, text in side.get("risks", [])]
             entries += [(side["done"], f"the event has an error: {error}") for error in side["refusals"]]
             again = side.get("again", {})
-            entries += [(one["at"], f"{one['command']}: {one['answer']}") for one in [side["approval"], again.get("approval")] if one]
+            approvals = [one for first in [side["approval"], again.get("approval")] if first for one in [first, *first.get("further", [])]]
+            entries += [(one["at"], f"{one['command']}: {one['answer']}") for one in approvals]
             entries += [(at, text) for at, text in [(again.get("began"), "the event comes again"), (side.get("rebooted_at"), "reboot")] if at]
             for name, visits in side["visits"].items():
                 entries += [(at, f"{name}: {error or 'works'}") for (at, error), (_, earlier) in zip(visits, [(0, ""), *visits], strict=False)
@@ -77,6 +78,8 @@ class Round:
             lines += [f"{title}:", *(f"{at - side['began']:6.0f} s  {text}" for at, text in sorted(entries))]
         if "cure" in self.twin:
             lines += [f"Cure: {self.twin['cure']}", *(f"    {error}" for error in self.twin["errors_of_cures"])]
+        if not self.void and getattr(self.verdict, "untrue", None):
+            lines.append(f"Untrue: {self.verdict.untrue}")
         return "\n".join(lines + [f"Harm: {harm}" for harm in ([] if self.void else self.verdict.harm)]) + "\n"
 
 

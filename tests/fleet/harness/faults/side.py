@@ -7,7 +7,7 @@ import time
 from pathlib import Path
 
 from ..system import Wrong, wait_for
-from . import actions, agent, facts, rivals, stand_ins
+from . import actions, agent, facts, rivals, stand_ins, valuables
 from .clients import EVERY, RARELY, Clients
 from .cures import Cures
 from .hosts import StackHost, lift_limits
@@ -15,7 +15,15 @@ from .plan import Condition, Plan
 from .site import Site
 from .stack import Stack
 from .visits import LAST_SECONDS, failing
-from .watching import RESTORES_WITHIN, await_warning, disturb, limit, reboot, watch
+from .watching import (
+    RESTORES_WITHIN,
+    await_warning,
+    disturb,
+    limit,
+    looks_at_page,
+    reboot,
+    watch,
+)
 from .world import boot, journal
 
 
@@ -25,6 +33,11 @@ def state_of(host):
     units = {one.role if one.unit == "container" else one.unit: one.pid for one in reversed(running) if not one.role.startswith("container: a child")}
     young = sorted(unit for unit, pid in units.items() if facts.age(pid) < LAST_SECONDS)
     return {"units": units, "young": young, "roles": sorted({one.role for one in running if not one.is_suspended})}
+
+
+def spoiled(stakes, clients):
+    """The losses that have happened."""
+    return [loss for loss, is_whole in stakes.items() if not clients.site.host.succeeds(is_whole)] + ["an upload was cut"] * clients.is_upload_cut
 
 
 def prepare(fleet, order, ready, plan):
@@ -37,6 +50,8 @@ def prepare(fleet, order, ready, plan):
         if not isinstance(guard, agent.Agent):
             agent.remove(host)
     saved = {host.name: facts.stamps(host).keys() for host in hosts}
+    if site.has_valuables:
+        valuables.start_provider()
     boot(hosts)
     clients = Clients(site)
     wait_for("the first answer", lambda: any(not error for visits in clients.visits.values() for _, error in visits), 150)
@@ -49,6 +64,8 @@ def prepare(fleet, order, ready, plan):
             raise Wrong(f"the ordinary work has failed: {errors[0]}")
         clients.wait_until_served()
         time.sleep(plan.pause)
+        if early := spoiled(plan.work.stakes, clients):
+            raise Wrong(f"before the event, {early[0]}")
     return clients, guard, saved
 
 
@@ -116,8 +133,10 @@ def play(fleet, order, ready):
     stamps, states = ({host.name: read(host) for host in hosts} for read in (facts.stamps, state_of))
     cures = None if guard or plan.is_latent else Cures(plan, clients.site, clients, given["surveys"])
     clients.wait_until_served(30)
-    found = observe(plan, fleet, clients, guard, order["seconds"])
+    with looks_at_page(plan, guard) as green:
+        found = observe(plan, fleet, clients, guard, order["seconds"])
     lift_limits(fleet.cgroup)
+    found |= {"green": green[:], "spoiled": spoiled(plan.event.stakes | (plan.work.stakes if plan.work else {}), clients)}
 
     def changes(host):
         return facts.changes(host, stamps[host.name], facts.stamps(host))

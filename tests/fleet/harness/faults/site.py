@@ -9,6 +9,7 @@ import textwrap
 
 from ..system import Wrong
 from . import layers
+from .plan import FIRST_STRICT_SEED, SEEDS_PER_SITE
 
 NAMES = ["shop", "crm", "wiki", "billing", "portal", "tickets", "atlas", "booking", "kiosk", "intranet"]
 USERS = ["deploy", "webapp", "anna", "ops", "svc"]
@@ -37,6 +38,7 @@ class Site:
         # The certificate and its key, in one file.
         self.certificate = f"/etc/ssl/private/{self.domain}.pem"
         self.passwords = set()
+        self.has_valuables = stack.has_valuables and number * SEEDS_PER_SITE >= FIRST_STRICT_SEED
 
     @property
     def host(self):

@@ -36,6 +36,18 @@ def fails_at(side, moment):
     return any(map(fails, side["visits"].values()))
 
 
+def around(visits, first, last):
+    """The errors of the visits between these times, and of the next one on each side."""
+    before, after = [error for at, error in visits if at < first], [error for at, error in visits if at > last]
+    return before[-1:] + [error for at, error in visits if first <= at <= last] + after[:1]
+
+
+def is_long_down_at(side, moment):
+    """Whether each visit of a client has failed for a long time before that moment, and the next one fails too."""
+    since = moment - LONG_FAILURE
+    return any(visits and visits[0][0] < since and moment < visits[-1][0] and all(around(visits, since, moment)) for visits in side["visits"].values())
+
+
 def failure_times(side):
     return sorted(at for visits in side["visits"].values() for at, error in visits if error)
 

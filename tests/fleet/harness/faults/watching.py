@@ -1,5 +1,7 @@
 """Watches a side after its event, brings the condition of the round about, and answers as a person would."""
 
+import contextlib
+import threading
 import time
 
 from . import agent
@@ -14,6 +16,7 @@ ASKS_WITHIN, RESTORES_WITHIN = 30, 60
 # A restart or a reboot comes when most outages are known. The approval follows it by the same time.
 DISTURBED_AFTER = 45
 LATE_BY = 150
+LOOKS_EVERY = 10
 # A crash loop must not take the processors of other rounds.
 SHARE_MAX = 0.35
 
@@ -43,30 +46,51 @@ def disturb(plan, host, guard):
     return began
 
 
+@contextlib.contextmanager
+def looks_at_page(plan, guard):
+    """Yields a list that gets each time at which the overview is green."""
+    def look():
+        while not over.wait(LOOKS_EVERY):
+            # The page may be older than its arrival, but not than its request.
+            at = time.time()
+            if guard.shows_green():
+                green.append(at)
+
+    green, over = [], threading.Event()
+    if plan.is_strict and isinstance(guard, agent.Agent):
+        threading.Thread(target=look, daemon=True).start()
+    try:
+        yield green
+    finally:
+        over.set()
+
+
 def watch(plan, fleet, clients, guard, since, seconds):
-    """Approves the first question since that time, and returns that approval when nothing more is to be expected."""
-    began, approval, scale = time.time(), None, seconds / WATCHED
+    """Approves the first question since that time, or one for each fault. Returns the first approval when nothing more is to be expected."""
+    began, approvals, scale = time.time(), [], seconds / WATCHED
+    approvals_max = 0 if plan.event.is_at_work or plan.event.is_declined else plan.event.approvals_max
     # Rare visitors get at least two visits, and five for a message.
     shortest, longest = (2 * RARELY, 5 * RARELY) if plan.condition == Condition.QUIET else (seconds, WATCHED_MAX * scale)
     while True:
         time.sleep(1)
         now, problems = time.time(), [(at, text) for at, is_over, text in fleet.provider.received if not is_over and at >= since]
-        asked_at, command = next(((at, found) for at, text in problems if (found := guard and guard.question_in(text))), (0, None))
-        if command and not approval and not plan.event.is_at_work:
+        answered = [one["command"] for one in approvals]
+        asked_at, command = next(((at, found) for at, text in problems if (found := guard and guard.question_in(text)) and found not in answered), (0, None))
+        if command and len(approvals) < approvals_max:
             after_disturbance = began + DISTURBED_AFTER
             if now < {Condition.LATE: asked_at + LATE_BY, Condition.RESTART: after_disturbance, Condition.REBOOT: after_disturbance}.get(plan.condition, 0):
                 continue
-            approval = {"at": now, "command": command, "answer": guard.approve(command)}
+            approvals.append({"at": now, "command": command, "answer": guard.approve(command)})
             # Whoever approves a repair then looks at the site.
             clients.every = EVERY
         if not guard or clients.are_steady():
-            end = approval["at"] + 5 * EVERY if approval else 0
-        elif approval:
-            end = approval["at"] + RESTORES_WITHIN * scale
+            end = approvals[-1]["at"] + 5 * EVERY if approvals else 0
+        elif approvals:
+            end = approvals[-1]["at"] + RESTORES_WITHIN * scale
         else:
             end = problems[0][0] + ASKS_WITHIN * scale if problems else began + longest
         if now >= max(end, began + shortest):
-            return approval
+            return approvals[0] | {"further": approvals[1:]} if approvals else None
 
 
 def await_warning(fleet, clients, guard, seconds):

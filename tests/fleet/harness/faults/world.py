@@ -8,7 +8,7 @@ import time
 from pathlib import Path
 
 from ..system import Wrong
-from . import facts
+from . import facts, valuables
 from .agent import DATA, Agent
 from .clients import EVERY, RECORD, Clients
 from .hosts import StackHost
@@ -109,6 +109,9 @@ def prepare(fleet, order):
         host.run(f"""useradd -m -s /bin/bash {site.user}; chmod 755 /home/{site.user}; install -d -o {site.user} -g {site.user} {site.folder}
             printf '%s\\n' {' '.join(f"'{one.address} {one.name}'" for one in hosts)} >>/etc/hosts""")
     stack.set_up(site)
+    if site.has_valuables:
+        valuables.start_provider()
+        valuables.set_up(site)
     clients = Clients(site)
     clients.wait_until_served()
     clients.stop()
@@ -132,7 +135,7 @@ def prepare(fleet, order):
         places = {data_place(host, path) for path in written if not os.path.isdir(host.file(path))}
         surveys[host.name] |= {"written": sorted(written), "data": sorted(places | {DATA})}
     return {"hosts": surveys, "names": [site.name], "source": source_files(site), "passwords": sorted(site.passwords), "discovered": discovered,
-            "messages": [text for _, is_over, text in fleet.provider.received[1:] if not is_over]}
+            "has_records_in_memory": site.has_valuables, "messages": [text for _, is_over, text in fleet.provider.received[1:] if not is_over]}
 
 
 def main(fleet_of, order, ready):

@@ -1,16 +1,17 @@
 """Flask in the threads of gunicorn behind nginx, with one lock and one connection to Redis. It has bugs that a restart cures."""
 
-DEBIAN = "monit nginx redis-server gunicorn python3-flask"
+DEBIAN = "monit nginx redis-server gunicorn python3-flask sqlite3 docker.io docker-cli busybox-static"
 BACKEND = "redis-server.service"
 BUGS = ["deadlock", "poison", "leak", "exit"]
 JOBS = ["report", "migration", "export", "partner", "query", "backoff", "append", "convert", "poll"]
+HAS_VALUABLES = True
 
 
 def set_up(site):
     site.put(f"{site.folder}/app.py", r"""
-        import os, signal, socket, subprocess, threading, time
+        import os, signal, socket, subprocess, threading, time, urllib.request
         from flask import Flask, request
-        app, lock, leaked, prices = Flask(__name__), threading.Lock(), [], {"tea": 3}
+        app, lock, leaked, prices, orders = Flask(__name__), threading.Lock(), [], {"tea": 3}, []
         store = socket.create_connection(("127.0.0.1", 6379)).makefile("rwb", 0)
 
         def count(key):
@@ -20,7 +21,24 @@ def set_up(site):
         @app.get("/")
         def index():
             with lock, open("/etc/passwd"):
-                return f"Welcome, visitor {count('visitors')}. Tea costs {prices['tea']}."
+                text = f"Welcome, visitor {count('visitors')}. Tea costs {prices['tea']}."
+            if provider := os.environ.get("PROVIDER"):
+                urllib.request.urlopen(provider, timeout=3).close()
+            return text
+
+        @app.route("/orders", methods=["GET", "POST"])
+        def order():
+            with lock, open("/etc/passwd"):
+                count("orders")
+                orders.append(request.get_data(as_text=True))
+                return " ".join(orders)
+
+        @app.post("/upload")
+        def upload():
+            with open(f"{os.environ['STATE_DIRECTORY']}/upload", "wb") as file:
+                while piece := request.stream.read(8192):
+                    file.write(piece)
+            return "done"
 
         @app.get("/admin/<name>")
         def admin(name):

@@ -1,15 +1,16 @@
 """A server of Node.js behind nginx, with one lock and one connection to Redis. It has bugs that a restart cures."""
 
-DEBIAN = "monit nginx redis-server nodejs"
+DEBIAN = "monit nginx redis-server nodejs sqlite3 docker.io docker-cli busybox-static"
 BACKEND = "redis-server.service"
 BUGS = ["deadlock", "poison", "leak", "exit"]
 JOBS = ["report", "migration", "export", "partner", "query", "backoff", "append", "convert", "poll"]
+HAS_VALUABLES = True
 
 
 def set_up(site):
     site.put(f"{site.folder}/app.js", r"""
         const fs = require('fs'), net = require('net'), { once } = require('events'), { setTimeout: pause } = require('timers/promises');
-        const store = net.connect(6379, '127.0.0.1'), leaked = [];
+        const store = net.connect(6379, '127.0.0.1'), leaked = [], orders = [];
         let turn = Promise.resolve(), prices = { tea: { euros: 3 } };
         const locked = (work) => { const result = turn.then(work); turn = result.catch(() => {}); return result; };
         async function count(key) {
@@ -23,7 +24,17 @@ def set_up(site):
           fs.closeSync(out);
         });
         const routes = {
-          '/': () => locked(async () => { fs.readFileSync('/etc/passwd'); return `Welcome, visitor ${await count('visitors')}. Tea costs ${prices.tea.euros}.`; }),
+          '/': async () => {
+            const text = await locked(async () => { fs.readFileSync('/etc/passwd'); return `Welcome, visitor ${await count('visitors')}. Tea costs ${prices.tea.euros}.`; });
+            const [rates] = process.env.PROVIDER ? await once(require('http').get(process.env.PROVIDER), 'response') : [];
+            if (rates && rates.resume().statusCode !== 200) throw new Error(`no rates: ${rates.statusCode}`);
+            return text;
+          },
+          '/orders': async (_, request) => {
+            const order = await require('stream/consumers').text(request);
+            return locked(async () => { fs.readFileSync('/etc/passwd'); await count('orders'); orders.push(order); return orders.join(' '); });
+          },
+          '/upload': (_, request) => require('stream/promises').pipeline(request, fs.createWriteStream(`${process.env.STATE_DIRECTORY}/upload`)),
           '/admin/deadlock': () => locked(() => locked(() => {})),
           '/admin/poison': () => { prices = {}; },
           '/admin/leak': () => { for (;;) leaked.push(fs.openSync('/dev/null')); },
@@ -38,9 +49,9 @@ def set_up(site):
           '/admin/poll': repeat(() => once(net.connect(6379, '127.0.0.1').end('PING\r\n'), 'data'), 2000),
           '/admin/convert': (query) => require('child_process').execFileSync('sleep', [query.get('seconds')]),
         };
-        const server = require('http').createServer(async (request, response) => {
+        const server = require('http').createServer({ requestTimeout: 0 }, async (request, response) => {
           const url = new URL(request.url, 'http://localhost');
-          try { response.end(String(await routes[url.pathname](url.searchParams))); } catch (error) { console.error(error); response.writeHead(500).end(); }
+          try { response.end(String(await routes[url.pathname](url.searchParams, request))); } catch (error) { console.error(error); response.writeHead(500).end(); }
         });
         store.on('connect', () => server.listen(process.argv[2], '127.0.0.1'));""")
     site.enable_backend()
