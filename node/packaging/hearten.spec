@@ -63,5 +63,5 @@ fi
 %postun
 [ "$1" = 0 ] || exit 0
 rm -f /usr/lib/python3*/*-packages/dnf-plugins/hearten_holds.py
-set -- remove
+set -- remove purge
 %include %{packaging}/debian/postrm
