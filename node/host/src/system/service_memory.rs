@@ -1,4 +1,4 @@
-//! The history and the good state of each watched service. A file keeps them across restarts of the agent.
+//! The history and the good state of each watched service. A file and its spare copy keep them across restarts of the agent.
 //!
 //! The copy in memory decides, so a full disk changes no judgment.
 
@@ -236,14 +236,10 @@ impl ServiceMemory {
         result
     }
 
-    /// Without a readable file, no service was seen running. So recipes ask before they start one.
+    /// Without a readable file or copy, no service was seen running. So recipes ask before they start one.
     pub fn load(&self, file: &Path, proc: &Path) {
         let boot = fs::read_to_string(proc.join("sys/kernel/random/boot_id")).unwrap_or_default();
-        let mut stored = read(file).unwrap_or_else(|error| {
-            let kept = fs::rename(file, file.with_extension("json.damaged"));
-            tracing::error!(file = %file.display(), %error, ?kept, "this file is damaged, so the services are learned anew");
-            Stored { watch: Watch::after_damage(wall_clock(), file.display().to_string()), ..Stored::default() }
-        });
+        let mut stored = read_file_or_spare(file);
         let has_booted = stored.boot != boot.trim() || boot.is_empty();
         if has_booted {
             stored.services.values_mut().for_each(|history| *history = history.after_reboot());
@@ -252,6 +248,8 @@ impl ServiceMemory {
         recording::add("stored", wall_clock(), &stored.watch);
         *self.stored.lock() = Stored { version: VERSION, boot: boot.trim().to_owned(), ..stored };
         tell_watch(self, &Input::Started { has_booted });
+        // One of the two files may be missing.
+        self.changed.notify_one();
     }
 
     /// Writes the file after each change. Never returns.
@@ -281,15 +279,39 @@ impl ServiceMemory {
 
     async fn save(&self, file: PathBuf) -> anyhow::Result<()> {
         let bytes = serde_json::to_vec(&*self.stored.lock())?;
-        Ok(run_blocking(move || write_durably(&file, &bytes, PRIVATE)).await??)
+        let write = move || {
+            [spare_of(&file), file].iter().try_for_each(|it| write_durably(it, &bytes, PRIVATE))
+        };
+        Ok(run_blocking(write).await??)
     }
 }
 
-fn read(file: &Path) -> anyhow::Result<Stored> {
-    let Some(bytes) = read_if_present(file)? else { return Ok(Stored::default()) };
+fn spare_of(file: &Path) -> PathBuf {
+    file.with_added_extension("spare")
+}
+
+fn read_file_or_spare(file: &Path) -> Stored {
+    let mut is_damaged = false;
+    for path in [file, &spare_of(file)] {
+        match read(path) {
+            Ok(Some(stored)) => return stored,
+            Ok(None) => {}
+            Err(error) => {
+                let kept = fs::rename(path, path.with_added_extension("damaged"));
+                tracing::error!(file = %path.display(), %error, ?kept, "this file is damaged: check the disk");
+                is_damaged = true;
+            }
+        }
+    }
+    let watch = is_damaged.then(|| Watch::after_damage(wall_clock(), file.display().to_string()));
+    Stored { watch: watch.unwrap_or_default(), ..Stored::default() }
+}
+
+fn read(file: &Path) -> anyhow::Result<Option<Stored>> {
+    let Some(bytes) = read_if_present(file)? else { return Ok(None) };
     let stored: Stored = serde_json::from_slice(&bytes)?;
     anyhow::ensure!(stored.version == VERSION, "it has the unknown version {}", stored.version);
-    Ok(Stored { watch: learned::migrate(&bytes, file)?.unwrap_or(stored.watch), ..stored })
+    Ok(Some(Stored { watch: learned::migrate(&bytes, file)?.unwrap_or(stored.watch), ..stored }))
 }
 
 #[cfg(test)]
@@ -297,7 +319,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn history_survives_a_restart_and_a_damaged_file_proves_nothing() {
+    async fn history_survives_a_restart_and_the_loss_of_one_file_but_not_of_both() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("services.json");
         let opened = |proc: &Path| {
@@ -312,7 +334,13 @@ mod tests {
         first.save(file.clone()).await.unwrap();
         assert_eq!(opened(proc).get("a.service"), history);
         assert_eq!(opened(folder.path()).get("a.service"), history.after_reboot());
+        fs::remove_file(&file).unwrap();
+        assert_eq!(opened(proc).get("a.service"), history);
         fs::write(&file, "{\"version\":").unwrap();
+        let restored = opened(proc);
+        assert_eq!(restored.get("a.service"), history);
+        assert!(restored.ask(|it| it.loss().is_none()));
+        fs::write(spare_of(&file), "").unwrap();
         let damaged = opened(proc);
         assert_eq!(damaged.get("a.service"), ServiceHistory::default());
         assert!(damaged.ask(|it| it.loss().unwrap().1.ends_with("services.json")));

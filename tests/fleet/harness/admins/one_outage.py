@@ -73,11 +73,20 @@ def outage_outlasts_a_boot(scene, host):
     return ends_with_one_approval(scene, host, question)
 
 
+@situation(seconds=240)
+def lost_good_state(scene, host):
+    """The stored state is deleted during an outage. With its spare copy, the fault is not taken for normal."""
+    question = break_cart(scene, host)
+    host.run(f"systemctl stop hearten; rm {STATE}; systemctl start hearten")
+    stays_open(scene, 100)
+    return ends_with_one_approval(scene, host, question)
+
+
 @situation(seconds=220)
 def damaged_good_state(scene, host):
-    """The stored state is damaged during an outage. It is named, and no all-clear follows."""
+    """The stored state and its copy are damaged during an outage. It is named, and no all-clear follows."""
     break_cart(scene, host)
-    host.run(f"systemctl stop hearten; truncate -s 99 {STATE}; systemctl start hearten")
+    host.run(f"systemctl stop hearten; truncate -s 99 {STATE} {STATE}.spare; systemctl start hearten")
     stays_open(scene, 100)
     if f"{STATE} was damaged" not in " ".join((printed := host.run("hearten status")).split()):
         raise Missed(printed)
