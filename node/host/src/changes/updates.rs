@@ -116,16 +116,19 @@ fn write_exclusions(held: &[(String, String)], further: &[String]) -> io::Result
     fs::set_permissions(path, fs::Permissions::from_mode(0o644))
 }
 
+/// The folders in /proc of the processes that have started this one, with their names. The nearest comes first.
+pub fn callers() -> impl Iterator<Item = (String, String)> {
+    fn field(pid: &str, key: &str) -> Option<String> {
+        let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+        Some(status.lines().find_map(|it| it.strip_prefix(key))?.trim().to_owned())
+    }
+    let pids = std::iter::successors(field("self", "PPid:"), |pid| field(pid, "PPid:"));
+    pids.filter_map(|pid| Some((format!("/proc/{pid}"), field(&pid, "Name:")?)))
+}
+
 /// The folder in /proc of the unattended-upgrades that has started this process.
 pub fn calling_updater() -> Option<String> {
-    let status = |pid: &str| fs::read_to_string(format!("/proc/{pid}/status")).ok();
-    let field = |pid: &str, key: &str| {
-        Some(status(pid)?.lines().find_map(|it| it.strip_prefix(key))?.trim().to_owned())
-    };
-    let callers = std::iter::successors(field("self", "PPid:"), |pid| field(pid, "PPid:"));
-    let updaters =
-        callers.filter(|pid| field(pid, "Name:").is_some_and(|it| it == "unattended-upgr"));
-    updaters.last().map(|pid| format!("/proc/{pid}"))
+    callers().filter(|(_, name)| name == "unattended-upgr").last().map(|(folder, _)| folder)
 }
 
 #[cfg(test)]

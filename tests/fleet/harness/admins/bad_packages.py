@@ -161,6 +161,24 @@ def held_package(scene, first, host):
     return f"{refusal.stdout[refusal.stdout.index('Hearten:'):]} {shown}"
 
 
+@situation(hosts=THREE[:2], seconds=260)
+def upgrade_beside_a_hold(scene, first, host):
+    """A script upgrades all packages. It gets its error, but only the held one is left out. The pins of the admin still count."""
+    break_first(scene, [first, host])
+    put(host, "/etc/apt/preferences", "Package: tool", "Pin: version 2-1", "Pin-Priority: -1")
+    host.attempt("apt-get -y upgrade")
+    must_have([host], ["1", "1"])
+    host.run("rm /etc/apt/preferences")
+    host.attempt("apt-get -y install shop tool")
+    must_have([host], ["1", "1"])
+    for command in ["apt-get -y upgrade", "apt -y full-upgrade"]:
+        done = host.attempt(f"dpkg -i /tmp/tool.deb >/dev/null 2>&1; {command}")
+        if versions(host) != ["1", "2-1"] or done.returncode == 0 or host.run("dpkg --audit"):
+            raise Missed(f"{versions(host)}: {done.stdout}")
+    expect(lambda: "web-2 is paused" not in host.run("hearten status"), lambda: "apt has left a pause", 60)
+    return done.stdout
+
+
 @situation(hosts=THREE[:2], seconds=260, downloads=UPDATER)
 def held_behind_a_newer_version(scene, first, host):
     """apt's candidate has an origin that unattended-upgrades may not use. So it chooses the held version."""

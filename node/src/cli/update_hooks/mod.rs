@@ -2,6 +2,8 @@
 //!
 //! Only the exit code of a conflict stops apt. Without a working agent, nothing is held, and nothing is printed.
 
+mod other_updates;
+
 use super::{arguments::later_commands::HookStage, format, holds};
 use node_api::{
     Exit, Failure, Request, client,
@@ -9,6 +11,7 @@ use node_api::{
     views::{envelope::read, holds::HoldRow},
 };
 use node_host::{changes::updates, system::package_managers::RUNS_AT_MOST};
+use other_updates::Upgrade;
 use protocol::record::pause::{Pause, PauseSource};
 use std::{
     fs::{self, File},
@@ -191,12 +194,22 @@ fn check_installation(data: &Path) -> Result<(), Failure> {
     if is_news && runs_again(&left_out) {
         return stop_apt(data, &format!("The update runs again without {package}."));
     }
-    stop_apt(
-        data,
-        &format!(
-            "To install it anyway, set {OVERRIDE}=1. To end the hold on all hosts, run `hearten hold lift {package}`."
-        ),
-    )
+    let advice = format!(
+        "To install {package} anyway, set {OVERRIDE}=1. To end the hold on all hosts, run `hearten hold lift {package}`."
+    );
+    let Some(upgrade) = Upgrade::calling().filter(|_| files.lines().count() > found.len()) else {
+        return stop_apt(data, &advice);
+    };
+    // The second apt has its own pause.
+    set_pause(data, ASK_EVERY, "apt was stopped");
+    format::message(&format!("Hearten: installing the updates without {}", found.join(", ")));
+    match upgrade.repeat_without(&found) {
+        Ok(()) => Err(Failure::new(
+            Exit::Conflict,
+            format!("apt stops here, after the updates that don't need {package}. {advice}"),
+        )),
+        Err(why) => stop_apt(data, &format!("The other updates have failed: {why}. {advice}")),
+    }
 }
 
 fn is_confirmed() -> bool {
