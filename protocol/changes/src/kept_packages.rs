@@ -5,6 +5,9 @@ use std::{collections::BTreeMap, time::Duration};
 const BYTES_MAX: u64 = 512 << 20;
 const USED_PERCENT_MAX: u64 = 85;
 
+/// All that is only kept for an undo takes at most this part of the free space. So it shrinks while a deploy fills the disk.
+const PARTS_OF_FREE_SPACE: u64 = 20;
+
 /// Beside the installed one. A bad version is often followed by a bad fix.
 const OTHER_VERSIONS_MAX: usize = 2;
 
@@ -24,16 +27,30 @@ pub struct PackageDisk {
 }
 
 impl PackageDisk {
+    /// The space for what is only kept for an undo.
+    pub const fn spare_bytes(self) -> u64 {
+        self.available_bytes / PARTS_OF_FREE_SPACE
+    }
+
+    /// The files to delete, so that the others fit. The largest come first.
+    pub fn surplus(self, kept: &[KeptPackage]) -> Vec<&KeptPackage> {
+        let (mut staying, mut all) = (kept.to_vec(), Vec::from_iter(kept));
+        staying.sort_by_key(|it| it.bytes);
+        all.sort_by_key(|it| it.bytes);
+        while !self.has_room(&staying, 0) && staying.pop().is_some() {}
+        all.drain(staying.len()..).rev().collect()
+    }
+
     pub fn has_room(self, kept: &[KeptPackage], bytes: u64) -> bool {
         let size = u128::from(self.used_bytes) + u128::from(self.available_bytes);
         let used = u128::from(self.used_bytes) + u128::from(bytes);
-        kept.iter().map(|it| it.bytes).fold(bytes, u64::saturating_add) <= BYTES_MAX
+        kept.iter().map(|it| it.bytes).fold(bytes, u64::saturating_add)
+            <= BYTES_MAX.min(self.spare_bytes())
             && used * 100 <= size * u128::from(USED_PERCENT_MAX)
     }
 
     /// The files to delete. `wanted` has the installed versions of the packages of services.
     pub fn outdated<'a>(
-        self,
         kept: &'a [KeptPackage],
         wanted: &BTreeMap<String, String>,
     ) -> Vec<&'a KeptPackage> {
@@ -44,8 +61,7 @@ impl PackageDisk {
             };
             one.version != *installed && kept.iter().filter(is_later).count() >= OTHER_VERSIONS_MAX
         };
-        let is_full = !self.has_room(&[], 0);
-        kept.iter().filter(|it| is_full || is_outdated(it)).collect()
+        kept.iter().filter(is_outdated).collect()
     }
 }
 
@@ -56,10 +72,7 @@ mod tests {
     const GIB: u64 = 1 << 30;
 
     fn disk(used_percent: u64) -> PackageDisk {
-        PackageDisk {
-            used_bytes: used_percent * GIB / 10,
-            available_bytes: (100 - used_percent) * GIB / 10,
-        }
+        PackageDisk { used_bytes: used_percent * GIB, available_bytes: (100 - used_percent) * GIB }
     }
 
     fn kept(name: &str, version: u64) -> KeptPackage {
@@ -68,12 +81,23 @@ mod tests {
     }
 
     #[test]
-    fn installed_version_stays_with_the_two_latest_others_unless_the_disk_is_full() {
+    fn installed_version_stays_with_the_two_latest_others() {
         let all =
             [kept("shop", 1), kept("shop", 2), kept("shop", 3), kept("shop", 4), kept("gone", 1)];
         let wanted = BTreeMap::from([("shop".to_owned(), "1".to_owned())]);
-        assert_eq!(disk(50).outdated(&all, &wanted), [&all[1], &all[4]]);
-        assert_eq!(disk(86).outdated(&all, &wanted).len(), all.len());
+        assert_eq!(PackageDisk::outdated(&all, &wanted), [&all[1], &all[4]]);
+    }
+
+    #[test]
+    fn kept_files_give_way_while_a_deploy_fills_a_small_disk() {
+        let all = [KeptPackage { bytes: 2 << 20, ..kept("proxy", 1) }, kept("shop", 1)];
+        let with_free =
+            |mib: u64| PackageDisk { used_bytes: 100 << 20, available_bytes: mib << 20 };
+        assert!(with_free(3_000).surplus(&all).is_empty());
+        assert_eq!(with_free(1_000).surplus(&all), [&all[1]]);
+        assert!(!with_free(1_000).has_room(&all[..1], all[1].bytes));
+        assert_eq!(with_free(30).surplus(&all), [&all[1], &all[0]]);
+        assert_eq!(disk(86).surplus(&all).len(), all.len());
     }
 
     #[test]
@@ -82,6 +106,6 @@ mod tests {
         assert!(disk(50).has_room(&all, 12 << 20));
         assert!(!disk(50).has_room(&all, 13 << 20));
         assert!(disk(84).has_room(&[], 100 << 20));
-        assert!(!disk(84).has_room(&[], 200 << 20));
+        assert!(!disk(85).has_room(&[], 100 << 20));
     }
 }

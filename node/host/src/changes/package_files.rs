@@ -127,6 +127,17 @@ fn kept_in(folder: &Path) -> Vec<KeptPackage> {
     fs::read_dir(folder).into_iter().flatten().flatten().filter_map(one).collect()
 }
 
+/// Deletes the files that the disk can't spare. Returns how many are left, and whether the disk has room for any.
+pub(super) fn give_way(folder: &Path) -> io::Result<(usize, bool)> {
+    let (kept, disk) = (kept_in(folder), disk_of(folder)?);
+    let surplus = disk.surplus(&kept);
+    for one in &surplus {
+        tracing::info!(one.name, one.version, "the disk needs the space of a kept package");
+        file_in(folder, &one.name, &one.version).map_or(Ok(()), fs::remove_file)?;
+    }
+    Ok((kept.len() - surplus.len(), disk.has_room(&[], 0)))
+}
+
 pub(super) fn disk_of(path: &Path) -> io::Result<PackageDisk> {
     let space = filesystems::space(path).map_err(io::Error::other)?;
     Ok(PackageDisk { used_bytes: space.used_bytes, available_bytes: space.available_bytes })
@@ -202,10 +213,8 @@ fn wanted_for(services: &Services) -> io::Result<BTreeMap<String, String>> {
 pub(super) fn update(folder: &Path, services: &Services) -> io::Result<BTreeMap<String, String>> {
     let wanted = wanted_for(services)?;
     let kept = kept_in(folder);
-    if !kept.is_empty() {
-        for one in disk_of(folder)?.outdated(&kept, &wanted) {
-            file_in(folder, &one.name, &one.version).map_or(Ok(()), fs::remove_file)?;
-        }
+    for one in PackageDisk::outdated(&kept, &wanted) {
+        file_in(folder, &one.name, &one.version).map_or(Ok(()), fs::remove_file)?;
     }
     let mut missing = BTreeMap::<String, Vec<&String>>::new();
     for (name, version) in wanted.iter().filter(|(name, it)| file_in(folder, name, it).is_none()) {

@@ -1,15 +1,17 @@
-//! Notices when the kept packages are out of date.
+//! Notices when the kept packages are out of date, or when the disk needs their space.
 
 use super::{
     Changes,
     coverage::KnownCoverage,
     host_texts,
-    package_files::{disk_of, update},
+    package_files::{give_way, update},
 };
 use node_disk::blocking::run_blocking;
-use std::{collections::BTreeSet, fs, io, time::Duration};
+use std::{collections::BTreeSet, fs, io, path::Path, time::Duration};
 
 const LOOK_EVERY: Duration = Duration::from_secs(300);
+/// A deploy can fill a disk within seconds.
+const MEASURE_EVERY: Duration = Duration::from_secs(2);
 /// A failed download is repeated after so many looks.
 const LOOKS_IN_A_DAY: u64 = 288;
 
@@ -17,15 +19,14 @@ const LOOKS_IN_A_DAY: u64 = 288;
 pub async fn keep_packages(changes: &Changes) {
     let (folder, mut seen) = (changes.store.folder_of_packages(), None);
     for look in 0_u64.. {
-        tokio::time::sleep(LOOK_EVERY).await;
+        let kept = watch_disk(&folder).await;
         let mut services = changes.services().await;
         services.retain(|_, it| !it.is_container);
         let installed_at = fs::metadata(host_texts::PACKAGES).and_then(|it| it.modified()).ok();
-        let is_full = disk_of(&folder).is_ok_and(|it| !it.has_room(&[], 0));
         let now = (
             installed_at,
             BTreeSet::from_iter(services.keys().cloned()),
-            is_full,
+            kept,
             look / LOOKS_IN_A_DAY,
         );
         if installed_at.is_none()
@@ -41,5 +42,23 @@ pub async fn keep_packages(changes: &Changes) {
             Ok(unkept) => *changes.coverage.lock() = KnownCoverage::with_unkept(unkept),
             Err(error) => tracing::info!(%error, "the packages of services are not kept"),
         }
+    }
+}
+
+/// Waits for the next look. Returns how many files are kept by then, and whether the disk has room for any.
+async fn watch_disk(folder: &Path) -> (usize, bool) {
+    let until = tokio::time::Instant::now() + LOOK_EVERY;
+    loop {
+        let own = folder.to_owned();
+        let measured =
+            run_blocking(move || give_way(&own)).await.map_err(io::Error::other).flatten();
+        let found = measured
+            .inspect_err(|error| tracing::debug!(%error, "the kept packages can't give way"))
+            .unwrap_or_default();
+        let left = until.saturating_duration_since(tokio::time::Instant::now());
+        if left.is_zero() {
+            return found;
+        }
+        tokio::time::sleep(if found.0 == 0 { left } else { left.min(MEASURE_EVERY) }).await;
     }
 }
