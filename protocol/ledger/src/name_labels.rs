@@ -5,13 +5,17 @@
 
 use crate::{Ledger, members::Roster};
 use protocol_documents::{
+    bundle::Bundle,
+    problem::Problem,
     selector::{
         Condition, HOST_LABEL,
         internal::{NAME_HIDDEN_LABEL, mark_of},
     },
     spec::{ChannelSpec, Spec},
+    validate::parse_bundle,
 };
 use protocol_types::{
+    document_key::DocumentKey,
     format::Format,
     id::Labels,
     internal::since,
@@ -64,13 +68,50 @@ fn conditions(ledger: &Ledger) -> BTreeMap<String, Condition> {
     // During a canary, most hosts still use the stable documents.
     let stores =
         Some(&ledger.documents).filter(|it| it.selects_by_name).into_iter().chain(&ledger.stable);
-    let selectors = stores.flat_map(|it| it.specs.values()).flat_map(|spec: &Spec| {
-        if let Some(ChannelSpec::Route(routes)) = spec.as_notifier().map(|it| it.channel.spec()) {
-            return Vec::from_iter(routes.iter().map(|it| &it.selector));
-        }
-        spec.host_selectors().into_iter().map(|(_, it)| it).collect()
-    });
-    selectors.filter_map(|it| it.0.get(HOST_LABEL)).map(|it| (mark_of(it), it.clone())).collect()
+    stores.flat_map(|it| it.specs.values()).flat_map(conditions_in).collect()
+}
+
+fn conditions_in(spec: &Spec) -> BTreeMap<String, Condition> {
+    let selectors = match spec.as_notifier().map(|it| it.channel.spec()) {
+        Some(ChannelSpec::Route(routes)) => Vec::from_iter(routes.iter().map(|it| &it.selector)),
+        _ => spec.host_selectors().into_iter().map(|(_, it)| it).collect(),
+    };
+    let conditions = selectors.into_iter().filter_map(|it| it.0.get(HOST_LABEL));
+    conditions.map(|it| (mark_of(it), it.clone())).collect()
+}
+
+/// Whether a name that a new mesh would show to this condition is hidden from it.
+fn has_old_meaning(names: &NameLabels, mark: &str, condition: &Condition) -> bool {
+    let is_free = |name: &String| names.taken.as_ref().is_some_and(|it| !it.contains(name));
+    names.hidden.iter().filter(|(it, _)| it == mark).any(|(_, only)| match (only, condition) {
+        (Some(name), _) => is_free(name),
+        (None, Condition::OneOf(values) | Condition::NoneOf(values)) => values.iter().any(is_free),
+        (None, Condition::Matches(_)) => true,
+    })
+}
+
+/// Whether this document has the condition, or has had it in a revision to which an operator can roll back.
+fn was_stored(ledger: &Ledger, key: &DocumentKey, mark: &str) -> bool {
+    let has_it = |spec: &Spec| conditions_in(spec).contains_key(mark);
+    let stores = [&ledger.documents].into_iter().chain(&ledger.stable);
+    let revisions = ledger.documents.revisions.iter();
+    stores.filter_map(|it| it.specs.get(key)).any(has_it)
+        || revisions
+            .filter(|it| it.changes.iter().any(|change| change.key == *key))
+            .flat_map(|it| parse_bundle(&it.bundle.bundle).into_iter().flatten())
+            .any(|it| it.document.key() == *key && has_it(it.spec()))
+}
+
+/// The same condition with another mark.
+fn reworded(condition: &Condition) -> String {
+    let list = |values: &BTreeSet<String>| {
+        String::from_iter(values.iter().map(|it| format!("{it:?}, ")).chain(["\"\"".to_owned()]))
+    };
+    match condition {
+        Condition::OneOf(values) => format!("[{}]", list(values)),
+        Condition::NoneOf(values) => format!("{{ not = [{}] }}", list(values)),
+        Condition::Matches(pattern) => format!("{{ matches = {:?} }}", format!("({pattern})")),
+    }
 }
 
 /// Hides these names from each condition for which they would make a difference.
@@ -128,6 +169,35 @@ impl Ledger {
             self.format >= since::DAILY_USE && is_wanted,
             self.new.hidden_names.clone(),
         )
+    }
+
+    /// The new documents that would get the old meaning of a stored condition. A label can't tell the two apart.
+    ///
+    /// Only the preview asks, because an older release has accepted such documents, and the log may have them.
+    pub fn inherited_meanings(&self, bundle: &Bundle) -> Vec<Problem> {
+        let mut problems = Vec::new();
+        if self.new.hidden_names.is_empty() {
+            return problems;
+        }
+        let names = self.name_labels(true);
+        for one in parse_bundle(bundle).into_iter().flatten() {
+            let key = one.document.key();
+            for (mark, condition) in conditions_in(one.spec()) {
+                if has_old_meaning(&names, &mark, &condition) && !was_stored(self, &key, &mark) {
+                    problems.push(Problem {
+                        file: one.file.to_string(),
+                        line: one.line,
+                        column: one.column,
+                        key: Some(HOST_LABEL.to_owned()),
+                        message: format!(
+                            "{key}: an older document has the condition {mark} too, and it ignores names of hosts there"
+                        ),
+                        hint: Some(format!("write host = {}", reworded(&condition))),
+                    });
+                }
+            }
+        }
+        problems
     }
 
     /// Adds the name of a host if the roster has it as a label. A voter can't make it another name.

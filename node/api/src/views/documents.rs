@@ -210,7 +210,9 @@ impl PreviewView {
         let bundle = Bundle::new([0; 32], revision + 1, sources.to_vec());
         let signed_list = data_encoding::HEXLOWER.encode(&codec::encode(&documents.signed_list()));
         let view = Self { schema: SCHEMA, revision, signed_list, ..Self::default() };
+        let problems = ledger.inherited_meanings(&bundle);
         match ledger.draft(&bundle) {
+            Ok(_) if !problems.is_empty() => (Self { problems, ..view }, Vec::new()),
             Ok(draft) => {
                 let Draft { documents: after, changes, .. } = &draft;
                 let changes = changes.iter().map(|change| TouchView::of(ledger, change, after));
