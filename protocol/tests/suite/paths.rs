@@ -95,6 +95,37 @@ fn witness_that_a_kernel_has_never_answered_does_not_count_for_fencing() {
 }
 
 #[test]
+fn only_a_stored_answer_lets_restarted_voters_fence() {
+    let (answered, only_others) = (Some(reached(true)), Some(PathSurvey::OnlyOthers));
+    for (found, reason) in [
+        (answered, None),
+        (Some(reached(false)), Some("answered no ping")),
+        (only_others, Some("was not pinged")),
+        (None, Some("was not pinged")),
+    ] {
+        let mut driver = mesh(3, CYCLE);
+        for voter in 1..=2 {
+            let now = driver.clock(voter);
+            found.into_iter().for_each(|it| {
+                driver.host(voter).agent.record_survey(now, id(3), it);
+            });
+            let stored = driver.host(voter).agent.pings();
+            driver.restart(voter);
+            driver.host(voter).agent.resume_surveys(stored);
+        }
+        driver.elect(1);
+        driver.pass(10_000);
+        driver.lies.extend([1, 2].map(|host| (host, protocol::record::ProbeResult::NoAnswer)));
+        driver.lied_about.insert(3);
+        driver.kill(3);
+        driver.pass(120_000);
+        assert_eq!(driver.executed().is_empty(), reason.is_some(), "{}", driver.history());
+        let says = |reason| messages(&driver).iter().any(|it| it.text.contains(reason));
+        assert!(reason.is_none_or(says), "{}", driver.history());
+    }
+}
+
+#[test]
 fn host_that_was_cut_off_does_not_call_the_others_down() {
     let mut driver = mesh(3, "");
     driver.lose_leader();

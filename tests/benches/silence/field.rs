@@ -32,6 +32,7 @@ impl Field {
             .map(|host| format!("zone={}", ["a", "b", "c"][(host * 3 / hosts).min(2)]))
             .collect();
         let lab = Lab::of(&zones.iter().map(String::as_str).collect::<Vec<_>>())?;
+        lab.pinged()?;
         let hook = lab.hook()?;
         let stamp = binary("stamp");
         let stamp = stamp.to_str().context("the handler's path is text")?;

@@ -95,6 +95,14 @@ class Fleet:
                 seen = host.attempt(f"hearten status; for name in {' '.join(names)}; do hearten host show $name; done").stdout
                 raise Wrong(f"{wrong}, with revision {revision}. {host.name} says:\n{seen}") from wrong
 
+    def wait_for_pings(self):
+        """No host counts as dead before the voters have pinged it."""
+        def has_pinged_all(host):
+            return host.attempt("cat /var/lib/hearten/pings.json 2>/dev/null").stdout.count(":") == len(self.hosts) - 1
+
+        voters = [self.hosts[name] for role, name in self.roles().items() if role != "admin"]
+        wait_for("the first pings", lambda: all(map(has_pinged_all, voters)))
+
     def observer(self):
         """A host that knows the state of the mesh, or None. The last hosts are disturbed least often."""
         for host in reversed(list(self.hosts.values())):

@@ -28,6 +28,8 @@ def set_up(fleet, situation):
     fleet.form_mesh()
     if situation["controllers"]:
         fleet.start_controllers()
+    if "unreachable" in documents.assemble(situation, fleet):
+        fleet.wait_for_pings()
     for action in situations.fill(situation["before"], fleet.roles()):
         act(fleet, action, situation["within"])
     text = documents.assemble(situation, fleet)

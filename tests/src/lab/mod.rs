@@ -97,7 +97,23 @@ impl Lab {
         lab.mesh.settled()?;
         let bmcs = lab.bmcs.iter().map(|bmc| bmc.address.to_string()).collect::<Vec<_>>();
         lab.mesh.describe(|host| format!("labels = {{ bmc = \"{}\" }}", bmcs[host]))?;
+        lab.pinged()?;
         Ok(lab)
+    }
+
+    /// Waits until each voter has pinged all other hosts. Before that, none of them can count as dead.
+    pub fn pinged(&self) -> Result<()> {
+        until("the voters have pinged all hosts", || {
+            let status = self.mesh[0].status()?;
+            let rows = status["hosts"].as_array()?;
+            for row in rows.iter().filter(|it| it["role"] == "leader" || it["role"] == "voter") {
+                let host = &self.mesh[self.mesh.place(row["name"].as_str()?).ok()?];
+                let bytes = std::fs::read(host.data.join("pings.json")).ok()?;
+                let pings: serde_json::Value = serde_json::from_slice(&bytes).ok()?;
+                (pings.as_object()?.len() + 1 == rows.len()).then_some(())?;
+            }
+            Some(())
+        })
     }
 
     /// Starts the agent of the next host in the network and adds it to the mesh.

@@ -7,7 +7,7 @@ use super::{
     peer_client,
     probe::{ask_witness, probe},
 };
-use crate::context::Daemon;
+use crate::{context::Daemon, storage::pings};
 use futures::{StreamExt, future::join_all, stream};
 use node_api::{
     finding::{Area, Finding},
@@ -75,7 +75,7 @@ impl Schedule {
 
 pub(crate) async fn run(daemon: Arc<Daemon>) {
     let surveying = async {
-        let mut schedule = Schedule::default();
+        let (mut schedule, mut saved) = (Schedule::default(), daemon.agent().pings());
         loop {
             daemon.clock.tick(ROUND_EVERY).await;
             if daemon.test_hooks.socket.is_some() {
@@ -84,8 +84,13 @@ pub(crate) async fn run(daemon: Arc<Daemon>) {
             let now = Instant::now();
             let turns = stream::iter(schedule.due(&daemon, now)).map(|turn| record(&daemon, turn));
             let mut pauses = turns.buffer_unordered(ASKED_AT_ONCE);
+            let mut has_surveyed = false;
             while let Some((peer, pause)) = pauses.next().await {
                 schedule.next.insert(peer, now + pause);
+                has_surveyed = true;
+            }
+            if has_surveyed && let Err(error) = pings::update(&daemon, &mut saved).await {
+                tracing::warn!(%error, "the results of the pings could not be saved; will try again");
             }
         }
     };

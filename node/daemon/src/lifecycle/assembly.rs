@@ -147,6 +147,9 @@ pub(crate) async fn assemble(
     agent.pin_trust(&trust);
     agent.set_alarm(Alarm::DataLost, loss);
     agent.remember_revision(memory.revision);
+    if test_hooks.socket.is_none() {
+        agent.resume_surveys(crate::storage::pings::load(data));
+    }
     let known = RaftStatus { term: memory.term, voters: memory.voters, ..RaftStatus::default() };
     let (inputs, queue) = mpsc::channel(INPUTS_MAX);
     let http = HttpClient::new()?;

@@ -19,7 +19,7 @@ use crate::{
     types::{id::PeerId, time::Now},
 };
 use facts::Path;
-use own::PathSurvey;
+use own::{PathSurvey, Pings};
 use summaries::closed_address;
 
 #[doc(hidden)]
@@ -38,6 +38,17 @@ impl Agent {
             context.paths.resume_closed(peer, (listed, address), since);
         }
         context.paths.record(peer, survey, at)
+    }
+
+    /// A driver that makes surveys calls this at its start. No host counts as dead before a survey has reached its kernel.
+    pub fn resume_surveys(&mut self, stored: Pings) {
+        self.context.paths.resume(stored);
+    }
+
+    /// The results of the surveys, for the next run of this agent.
+    pub fn pings(&self) -> Pings {
+        let roster = self.context.ledger.roster();
+        self.context.paths.pings().filter(|(peer, _)| roster.member(*peer).is_some()).collect()
     }
 
     pub fn mute_kernels(&self) -> impl Iterator<Item = PeerId> {

@@ -18,6 +18,9 @@ pub enum PathSurvey {
     },
 }
 
+/// Whether the kernel of each host has answered its last survey.
+pub type Pings = BTreeMap<PeerId, bool>;
+
 #[derive(Debug, Clone, Copy, Default)]
 struct Known {
     path: Path,
@@ -25,11 +28,15 @@ struct Known {
     entrance: Option<(SocketAddr, SocketAddr)>,
     /// The last survey was bad news.
     is_unconfirmed: bool,
+    /// Only an earlier run of the agent has surveyed it.
+    is_stored: bool,
 }
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct OwnPaths {
     known: BTreeMap<PeerId, Known>,
+    /// A simulated network has no firewalls, so its driver makes no surveys.
+    has_surveys: bool,
     /// Whether the facts may differ from the reported ones.
     pub(crate) has_news: bool,
 }
@@ -40,6 +47,7 @@ impl OwnPaths {
         let known = self.known.entry(peer).or_default();
         let before = (known.path, known.route());
         let path = known.follow(survey, at);
+        known.is_stored = false;
         let is_bad_news = matches!(path, Path::Missing | Path::Closed(_)) && path != known.path;
         known.is_unconfirmed = is_bad_news && !known.is_unconfirmed;
         if !known.is_unconfirmed {
@@ -56,14 +64,39 @@ impl OwnPaths {
         entrance: (SocketAddr, SocketAddr),
         since: Timestamp,
     ) {
-        let known =
-            Known { path: Path::Closed(since), entrance: Some(entrance), is_unconfirmed: false };
-        self.known.entry(peer).or_insert(known);
+        if self.has_answered_as_listed(peer).is_none() {
+            let (path, entrance) = (Path::Closed(since), Some(entrance));
+            self.known.insert(peer, Known { path, entrance, ..Known::default() });
+        }
         self.has_news = true;
     }
 
+    pub(super) fn resume(&mut self, stored: Pings) {
+        self.has_surveys = true;
+        self.has_news |= !stored.is_empty();
+        for (peer, has_answered) in stored {
+            let path = if has_answered { Path::Open } else { Path::NoPing };
+            self.known.insert(peer, Known { path, is_stored: true, ..Known::default() });
+        }
+    }
+
+    pub(super) fn pings(&self) -> impl Iterator<Item = (PeerId, bool)> {
+        self.known.iter().filter_map(|(peer, known)| match known.path {
+            Path::Open if known.is_unconfirmed && known.entrance.is_none() => None,
+            Path::Open => Some((*peer, true)),
+            Path::NoPing => Some((*peer, false)),
+            Path::Closed(_) | Path::Missing => None,
+        })
+    }
+
+    /// Whether nothing shows that a probe of this host gets through.
+    pub(super) fn is_untried(&self, peer: PeerId) -> bool {
+        self.has_surveys && !self.pings().any(|(it, _)| it == peer) && self.to(peer) == Path::Open
+    }
+
     pub(super) fn has_answered_as_listed(&self, peer: PeerId) -> Option<bool> {
-        Some(self.known.get(&peer)?.entrance.is_some_and(|(listed, open_at)| listed == open_at))
+        let known = self.known.get(&peer).filter(|it| !it.is_stored)?;
+        Some(known.entrance.is_some_and(|(listed, open_at)| listed == open_at))
     }
 
     pub(super) fn to(&self, peer: PeerId) -> Path {

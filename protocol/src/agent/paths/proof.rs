@@ -15,10 +15,8 @@ impl AgentContext {
         let all = incident.trigger.witnesses().iter();
         let mut others =
             all.filter(|it| it.seen.is_silence() && it.witness != self.info.id).peekable();
-        // A leader that has just started knows nothing yet.
-        let is_informed = self.has_answered_as_listed(incident.peer).is_some();
         counts(self.info.id)
-            && (is_informed || self.live_voters().all(counts))
+            && !self.paths.is_untried(incident.peer)
             && (others.peek().is_none() || others.any(|it| counts(it.witness)))
     }
 
@@ -38,9 +36,14 @@ impl AgentContext {
         // Such a runbook is also meant for a host that is up.
         let runbook =
             incident.runbook_of(step).and_then(|name| self.ledger.documents().runbook(name));
+        let reason = if self.paths.is_untried(incident.peer) {
+            "the host was not pinged"
+        } else {
+            "the host answered no ping"
+        };
         runbook.is_none_or(|runbook| runbook.on != On::Peer(Silence::Silent)).then(|| {
             format!(
-                "step \"{}\" was not run: the host answered no ping while it was well, so only its agent may hang",
+                "step \"{}\" was not run: {reason} while it was well, so only its agent may hang",
                 step.name
             )
         })
