@@ -56,7 +56,6 @@ pub mod internal {
             site::expect_sites_of,
             watched::{count_crashes, record_result},
         },
-        fence::internal::{FenceQuestion, ask_fence_agent},
         http_request::internal::call_patiently,
         managers::{engines::kept_images::keep_earlier_images, systemd::left_down::left_down},
         name_resolver::NameResolver,

@@ -7,7 +7,7 @@ use crate::{
 };
 use node_host::{
     environment::Environment,
-    fence::{self, FenceOrder},
+    fence::{self, FenceOrder, likeness::KnownHost, verification::Target},
     http_request,
     internal::refresh_facts,
     process::watchdog::since_boot,
@@ -123,9 +123,8 @@ async fn carry_out(daemon: &Daemon, order: &WorkOrder) -> Result<Option<AttemptR
         }
         Work::Fence { agent, power, params } => {
             let params = reported(daemon, params, environment)?;
-            let order = FenceOrder { agent: agent.clone(), power: *power, params, timeout };
-            let fenced = fence::fence(&order, environment, &daemon.shutdown.cancel_commands).await;
-            (fenced.outcome, fenced.exit_code, fenced.output)
+            let fencing = FenceOrder { agent: agent.clone(), power: *power, params, timeout };
+            Box::pin(fence_within(daemon, order, fencing, environment)).await
         }
         Work::RestartContainer(name) => {
             restart_container(daemon, name.as_deref(), environment, timeout).await
@@ -157,13 +156,53 @@ fn step_order(daemon: &Daemon, order: &WorkOrder, command: Command) -> StepOrder
     }
 }
 
+/// The affected host, as of its last report.
+fn known_host(daemon: &Daemon, order: &WorkOrder) -> KnownHost {
+    let agent = daemon.agent();
+    let peer = agent.ledger().incidents().get(&order.incident).map(|it| it.peer);
+    let address = peer.and_then(|it| Some(agent.ledger().roster().member(it)?.info().address));
+    let facts = peer.and_then(|it| Some(agent.view().report(it)?.facts.clone()));
+    let name = order.variables.get("HEARTEN_HOST").cloned().unwrap_or_default();
+    KnownHost::new(name, address, &facts.unwrap_or_default())
+}
+
+/// Returns what is left of the time limit, or how the step ends.
+async fn verified(
+    daemon: &Daemon,
+    order: &WorkOrder,
+    verifying: impl Future<Output = Result<(), String>>,
+) -> Result<Duration, Ended> {
+    let began = tokio::time::Instant::now();
+    let result = daemon.shutdown.cancel_commands.run_until_cancelled(verifying).await;
+    let result = result.unwrap_or(Err("nothing was switched: the agent stopped".to_owned()));
+    result.map_err(|why| (Outcome::Refused, None, why))?;
+    Ok(order.timeout.saturating_sub(began.elapsed()))
+}
+
+async fn fence_within(
+    daemon: &Daemon,
+    order: &WorkOrder,
+    mut fencing: FenceOrder,
+    environment: &Environment,
+) -> Ended {
+    if let Some(target) = Target::of(environment) {
+        let host = known_host(daemon, order);
+        match verified(daemon, order, target.verify_order(&fencing, &host)).await {
+            Ok(left) => fencing.timeout = left,
+            Err(ended) => return ended,
+        }
+    }
+    let fenced = fence::fence(&fencing, environment, &daemon.shutdown.cancel_commands).await;
+    (fenced.outcome, fenced.exit_code, fenced.output)
+}
+
 async fn request_within(
     daemon: &Daemon,
     order: &WorkOrder,
     request: &HttpCall,
     environment: &Environment,
 ) -> Ended {
-    let (spec, timeout) = (daemon.agent().client_of(order), order.timeout);
+    let (spec, mut timeout) = (daemon.agent().client_of(order), order.timeout);
     let secret = |name: &str| {
         daemon.host.secrets.of_proxy(environment.get("HEARTEN_HOST").unwrap_or_default(), name)
     };
@@ -171,6 +210,14 @@ async fn request_within(
         Ok(http) => http,
         Err(why) => return (Outcome::Failed, None, format!("the request cannot be made: {why}")),
     };
+    if let Some(target) = Target::of(environment) {
+        let host = known_host(daemon, order);
+        match verified(daemon, order, target.verify_request((&http, request), &host, timeout)).await
+        {
+            Ok(left) => timeout = left,
+            Err(ended) => return ended,
+        }
+    }
     let stopped = "it is unknown whether the request was executed: the agent stopped";
     let calling = async {
         if is_repeatable_reboot(daemon, order) {

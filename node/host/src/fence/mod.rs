@@ -15,6 +15,9 @@
 //! at once.
 
 mod agent_output;
+pub mod likeness;
+pub mod risks;
+pub mod verification;
 
 use crate::{
     environment::Environment,
@@ -146,13 +149,13 @@ pub(crate) mod internal {
 
     /// The calls that switch nothing.
     #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-    pub enum FenceQuestion {
+    pub(crate) enum FenceQuestion {
         List,
         VerboseStatus,
     }
 
     /// Returns all that the agent prints. Secrets are masked neither there nor in the error.
-    pub async fn ask_fence_agent(
+    pub(crate) async fn ask_fence_agent(
         order: &FenceOrder,
         question: FenceQuestion,
     ) -> Result<String, String> {

@@ -1,12 +1,13 @@
 //! Finds the machine of a host, and reads its power state. Nothing here switches it.
 
-use super::{
-    likeness::{KnownHost, Likeness},
-    providers::{Account, Api, Switch},
-};
+use super::providers::{Account, Api, Switch};
 use node_host::{
     environment::Environment,
-    fence::{self, FenceOrder},
+    fence::{
+        self, FenceOrder,
+        likeness::{KnownHost, Likeness},
+        risks::{self, Findings},
+    },
     http_client::HttpClient,
     http_request,
 };
@@ -61,13 +62,24 @@ impl Machines<'_> {
         Err("the account has too many machines: add --host NAME=ID".to_owned())
     }
 
+    pub(super) async fn examine(&self, id: &str, host: &KnownHost) -> Result<Findings, String> {
+        match &self.account.provider.switch {
+            Switch::FenceAgent { agent, id: (key, _) } => {
+                risks::of_order(&self.order(agent, (key, id)), id, host).await
+            }
+            Switch::Api(api) => {
+                Ok(risks::of_description(&self.description(api, id).await?, id, host))
+            }
+        }
+    }
+
     /// How the API describes a machine.
-    pub(super) async fn description(&self, api: &Api, id: &str) -> Result<Value, String> {
+    async fn description(&self, api: &Api, id: &str) -> Result<Value, String> {
         Ok(self.get(api, "/", id).await?[api.machine].clone())
     }
 
     /// The parameters of the account, and one more.
-    pub(super) fn order(&self, agent: &str, parameter: (&str, &str)) -> FenceOrder {
+    fn order(&self, agent: &str, parameter: (&str, &str)) -> FenceOrder {
         let mut params = self.account.values.clone();
         let own = [parameter, (self.account.provider.secret.0, self.secret)];
         params.extend(own.map(|(key, value)| (key.to_owned(), value.to_owned())));

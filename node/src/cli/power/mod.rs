@@ -1,9 +1,7 @@
 //! `hearten power add`: tests the access to the power of the hosts, and signs a runbook that uses it.
 
-mod likeness;
 mod machines;
 mod providers;
-mod risks;
 
 use super::{
     arguments::{
@@ -18,20 +16,24 @@ use super::{
     prompt, secrets,
     session::Session,
 };
-use likeness::KnownHost;
 use machines::Machines;
 use node_api::{
     Exit, Failure, Query,
     views::{PeerRow, PeerState, PeerView},
 };
-use node_host::{http_client::HttpClient, internal::Machine};
+use node_host::{
+    fence::{
+        likeness::KnownHost,
+        risks::{Findings, Risk, RiskKind},
+        verification::{self, ACCOUNT_LABEL, ID_LABEL},
+    },
+    http_client::HttpClient,
+};
 use protocol::{
-    agent::paths::facts,
     document::{Selector, bundle::Source, parse::parse},
     types::id::{Name, parse_label},
 };
-use providers::{ACCOUNT_LABEL, Account, ID_LABEL, Provider, Switch};
-use risks::Risk;
+use providers::{Account, Provider, Switch};
 use std::collections::BTreeMap;
 use zeroize::Zeroizing;
 
@@ -48,11 +50,13 @@ pub(super) fn add(session: &Session, options: AddPowerOptions) -> Result<(), Fai
         listed: Default::default(),
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    for (id, host) in
+    for (id, (host, findings)) in
         runtime.map_err(failed)?.block_on(try_out(session, &machines, hosts, force))?
     {
-        let labels = [(ACCOUNT_LABEL, account.label.to_string()), (ID_LABEL, id)];
-        let labels = labels.map(|(key, it)| LabelChange { key: key.to_owned(), value: Some(it) });
+        let labels = [(ACCOUNT_LABEL, Some(account.label.to_string())), (ID_LABEL, Some(id))];
+        let labels = labels.into_iter().chain(verification::labels(&findings));
+        let labels =
+            Vec::from_iter(labels.map(|(key, value)| LabelChange { key: key.to_owned(), value }));
         sources.push(host_changes::with_labels(session, &host, &labels)?);
     }
     let neighbors = secrets::recipients(session, &Selector::default())?;
@@ -123,7 +127,7 @@ fn complete(
     }
     let label = name.map_or_else(|| Name::parse(provider.word).map_err(usage), Ok)?;
     let document = Name::parse(&format!("power-{label}")).map_err(usage)?;
-    Ok((Account { kind, provider, label, document, values }, secret))
+    Ok((Account { provider, label, document, values }, secret))
 }
 
 /// An equal runbook may exist, so that the same command adds new hosts.
@@ -149,8 +153,8 @@ async fn try_out(
     machines: &Machines<'_>,
     hosts: Vec<(PeerRow, Option<String>)>,
     force: bool,
-) -> Result<BTreeMap<String, PeerRow>, Failure> {
-    let mut found = BTreeMap::<String, PeerRow>::new();
+) -> Result<BTreeMap<String, (PeerRow, Findings)>, Failure> {
+    let mut found = BTreeMap::<String, (PeerRow, Findings)>::new();
     for (host, given) in hosts {
         let name = host.name.clone();
         let earlier = if host.labels.contains_key(ID_LABEL) {
@@ -164,14 +168,7 @@ async fn try_out(
         let refuse =
             |why: String| failed(format!("nothing was applied: {name}: {}{earlier}", shown(&why)));
         let view: PeerView = session.ask_for(Query::Peer { name: name.clone() })?;
-        let addresses =
-            facts::addresses(&view.facts).chain(host.address.parse()).map(|it| it.ip()).collect();
-        let known = KnownHost {
-            name: name.clone(),
-            addresses,
-            machine: Machine::from_facts(&view.facts),
-            has_reported: !view.facts.is_empty(),
-        };
+        let known = KnownHost::new(name.clone(), host.address.parse().ok(), &view.facts);
         let id = match given {
             Some(id) => Some(id),
             None => id_of(session, machines, &known).await.map_err(|it| refuse(it.message))?,
@@ -188,20 +185,19 @@ async fn try_out(
             )));
         }
         format::message(&format!("{name}: {id} is {}", if is_on { "on" } else { "off" }));
-        if let Some(other) = found.insert(id.clone(), host) {
+        if let Some((other, _)) = found.get(&id) {
             return Err(refuse(format!("{id} is the machine of {} too", other.name)));
         }
         let mut harms = Vec::new();
-        for risk in risks::find(machines, &id, &known).await.map_err(refuse)? {
-            match risk {
-                Risk::Harm(why) if force => {
-                    format::message(&format!("warning: {name}: {}", shown(&why)))
-                }
-                Risk::Harm(why) => harms.push(why),
-                Risk::Unverified(why) => format::message(&format!(
-                    "warning: {name}: check {id} yourself, because {}",
-                    shown(&why)
-                )),
+        let findings = machines.examine(&id, &known).await.map_err(refuse)?;
+        for Risk { kind, why } in &findings.risks {
+            if *kind == RiskKind::Unverified {
+                let why = shown(why);
+                format::message(&format!("warning: {name}: check {id} yourself, because {why}"));
+            } else if force {
+                format::message(&format!("warning: {name}: {}", shown(why)));
+            } else {
+                harms.push(why.as_str());
             }
         }
         if !harms.is_empty() {
@@ -210,6 +206,7 @@ async fn try_out(
                 harms.join("; ")
             )));
         }
+        found.insert(id, (host, findings));
     }
     if found.is_empty() {
         return Err(usage(

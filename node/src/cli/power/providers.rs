@@ -1,13 +1,10 @@
 //! The questions and the runbook for each kind of power switch.
 
 use crate::cli::arguments::later_commands::PowerKind;
+use node_host::fence::verification::{ACCOUNT_LABEL, ID_LABEL};
 use protocol::types::id::Name;
 use std::collections::BTreeMap;
 use toml::Value;
-
-/// The labels in a `[[host]]` document: the account that switches the host, and its machine there.
-pub(super) const ACCOUNT_LABEL: &str = "power";
-pub(super) const ID_LABEL: &str = "power_id";
 
 pub(super) struct Provider {
     pub(super) word: &'static str,
@@ -106,7 +103,6 @@ impl Provider {
 
 /// A provider with the answers of the operator, but without the secret.
 pub(super) struct Account {
-    pub(super) kind: PowerKind,
     pub(super) provider: Provider,
     pub(super) label: Name,
     /// The name of its runbook, and of its secret.

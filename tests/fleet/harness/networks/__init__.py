@@ -14,6 +14,7 @@ PARTS = {
     "spare-voter": losses.spare_voter,
     "first-host": first_host.play,
     **{f"power-{kind}": partial(power.cycle, kind=kind) for kind in power.ARGUMENTS},
+    **{f"power-of-another-{kind}": partial(power.other_machine, kind=kind) for kind in ("proxmox", "hetzner")},
     "power-stays-off": power.stays_off,
     "power-aws": power.aws,
 }

@@ -37,6 +37,8 @@ class Outside:
         self.refuses_on = False
         self.has_refused = False
         self.addresses = {name: f"{V4}{number}" for number, name in enumerate(NAMES, 1)}
+        # The names of the VMs in Proxmox.
+        self.names = {name: name for name in NAMES}
         # The machines whose public address belongs to Amazon.
         self.without_elastic_ip = set()
         pem = folder / "proxmox.pem"
@@ -101,7 +103,7 @@ class Outside:
 
     def proxmox(self, request, name, headers, form):
         def machine(name):
-            return {"vmid": IDS[name], "name": name, "status": "stopped" if name in self.off else "running"}
+            return {"vmid": IDS[name], "name": self.names[name], "status": "stopped" if name in self.off else "running"}
 
         match request:
             case ["POST", "access", "ticket"] if form == {"username": "fence@pve", "password": SECRET}:

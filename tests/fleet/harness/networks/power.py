@@ -76,6 +76,7 @@ def cycle(mesh, kind):
     said = add(one, kind) + add(one, kind) + one.run("document", "show", f"runbook/power-{kind}")
     if SECRET in said or "warning" in said:
         raise Wrong(said)
+    wait_for_pings(mesh)
     two.agent.send_signal(signal.SIGSTOP)
     until("the hung agent", lambda: any(row["state"] == "agent-down" for row in one.status()["hosts"]))
     two.agent.send_signal(signal.SIGCONT)
@@ -96,9 +97,27 @@ def cycle(mesh, kind):
     return "a crashed host and one without power are back, a hung agent was left alone, and a lone host starts its service"
 
 
+def wait_for_pings(mesh):
+    files = [host.home / "data/pings.json" for host in mesh.hosts.values()]
+    until("the first pings", lambda: all(it.exists() and it.read_text().count("true") == 2 for it in files))
+
+
+def other_machine(mesh, kind):
+    """The host is gone, and its ID names another machine by now."""
+    one, _, three = mesh.set_up(LAYOUTS["lan"])
+    add(one, kind)
+    wait_for_pings(mesh)
+    mesh.outside.names["three"], mesh.outside.addresses["three"] = "billing", "192.0.2.9"
+    three.power_off()
+    message = expect("nothing was switched, because 103 is", mesh.message("three: "))
+    expect_switched(mesh)
+    return message
+
+
 def stays_off(mesh):
     one, _, three = mesh.set_up(LAYOUTS["lan"])
     add(one, "proxmox")
+    wait_for_pings(mesh)
     # The steps would try for minutes.
     one.run("document", "export", mesh.folder / "export")
     run("find", mesh.folder / "export", "-type", "f", "-exec", "sed", "-Ei", 's/"[13]m"/"20s"/', "{}", "+")

@@ -1,15 +1,12 @@
 //! Asks whether a machine is that of its host, and what a power cycle would cost it. Nothing here switches it.
 
 use super::{
-    likeness::{KnownHost, Likeness},
-    machines::Machines,
-    providers::Switch,
-};
-use crate::cli::arguments::later_commands::PowerKind;
-use node_host::{
-    environment::Environment,
-    fence::FenceOrder,
+    FenceOrder,
     internal::{FenceQuestion, ask_fence_agent},
+    likeness::{KnownHost, Likeness},
+};
+use crate::{
+    environment::Environment,
     process::{self, RunOptions},
 };
 use protocol::document::command::Command;
@@ -28,46 +25,65 @@ const IPMI_OPTIONS: [(&str, &str); 7] = [
 ];
 const GET_DEVICE_GUID: [&str; 3] = ["raw", "6", "8"];
 
-/// Its text may contain the secret.
-pub(super) enum Risk {
-    /// The power cycle would hit another machine, or lose something.
-    Harm(String),
-    /// Why that can't be ruled out.
-    Unverified(String),
+/// How a power cycle may hit another machine, or lose something.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RiskKind {
+    /// The machine can't be compared with its host.
+    Unverified,
+    OtherName,
+    OtherMachine,
+    ErasedDisk,
+    NewAddress,
 }
 
-pub(super) async fn find(
-    machines: &Machines<'_>,
-    id: &str,
-    host: &KnownHost,
-) -> Result<Vec<Risk>, String> {
-    let (agent, key) = match &machines.account.provider.switch {
-        Switch::FenceAgent { agent, id: (key, _) } => (agent, key),
-        Switch::Api(api) => {
-            let machine = machines.description(api, id).await?;
-            let why = format!(
-                "{id} is {} with other addresses: check the ID, and the project of the token",
-                machine["name"]
-            );
-            return Ok(Vec::from_iter(
-                (host.compare(&machine) == Likeness::Other).then_some(Risk::Harm(why)),
-            ));
+#[derive(Debug)]
+pub struct Risk {
+    pub kind: RiskKind,
+    /// It may contain the secret.
+    pub why: String,
+}
+
+/// The answers of a power switch about a machine.
+#[derive(Debug, Default)]
+pub struct Findings {
+    /// Its GUID or name. Those differ if another machine has got its address or its number.
+    pub identity: Option<String>,
+    pub risks: Vec<Risk>,
+}
+
+impl RiskKind {
+    fn because(self, why: impl Into<String>) -> Risk {
+        Risk { kind: self, why: why.into() }
+    }
+}
+
+/// For the description of a machine in the API of Hetzner or DigitalOcean.
+pub fn of_description(machine: &Value, id: &str, host: &KnownHost) -> Findings {
+    let why = format!(
+        "{id} is {} with other addresses: check the ID, and the project of the token",
+        machine["name"]
+    );
+    let is_other = host.compare(machine) == Likeness::Other;
+    let risks = Vec::from_iter(is_other.then(|| RiskKind::OtherMachine.because(why)));
+    Findings { identity: None, risks }
+}
+
+/// For the machine that the parameters of this order name.
+pub async fn of_order(order: &FenceOrder, id: &str, host: &KnownHost) -> Result<Findings, String> {
+    let unverified =
+        |why| Findings { identity: None, risks: vec![RiskKind::Unverified.because(why)] };
+    match order.agent.rsplit('/').next() {
+        Some("fence_aws") => of_instance(order, id, host).await,
+        Some("fence_ipmilan") => {
+            Ok(of_controller(order, id, host).await.unwrap_or_else(unverified))
         }
-    };
-    let order = machines.order(agent, (key, id));
-    let found = match machines.account.kind {
-        PowerKind::Aws => return of_instance(&order, id, host).await,
-        PowerKind::Ipmi => of_controller(&order, id, host).await,
-        PowerKind::Proxmox => of_guest(&order, id, host).await,
-        PowerKind::Hetzner | PowerKind::Digitalocean => Ok(()),
-    };
-    Ok(Vec::from_iter(found.err()))
+        Some("fence_pve") => Ok(of_guest(order, id, host).await.unwrap_or_else(unverified)),
+        _ => Ok(unverified(format!("{} doesn't describe it", order.agent))),
+    }
 }
 
 /// A controller tells its GUID to its own host too.
-async fn of_controller(order: &FenceOrder, id: &str, host: &KnownHost) -> Result<(), Risk> {
-    let unknown = || Risk::Unverified("the host doesn't know its controller".to_owned());
-    let own = host.machine.controller.as_deref().and_then(guid_bytes).ok_or_else(unknown)?;
+async fn of_controller(order: &FenceOrder, id: &str, host: &KnownHost) -> Result<Findings, String> {
     let value = |key: &str| order.params.get(key).map(String::as_str);
     let interface = if value("lanplus") == Some("0") { "lan" } else { "lanplus" };
     let options = IPMI_OPTIONS.into_iter().filter_map(|(key, option)| Some([option, value(key)?]));
@@ -81,16 +97,18 @@ async fn of_controller(order: &FenceOrder, id: &str, host: &KnownHost) -> Result
         &Default::default(),
     )
     .await;
-    match guid_bytes(&ran.output) {
-        Some(other) if other == own => Ok(()),
-        Some(_) => {
-            Err(Risk::Harm(format!("{id} is the controller of another machine: check the address")))
-        }
-        None => Err(Risk::Unverified(format!(
-            "the controller tells no GUID: {} {}",
-            ran.end, ran.errors
-        ))),
-    }
+    let guid = guid_bytes(&ran.output)
+        .ok_or_else(|| format!("the controller tells no GUID: {} {}", ran.end, ran.errors))?;
+    let risk = match host.machine.controller.as_deref().and_then(guid_bytes) {
+        Some(own) if own == guid => None,
+        Some(_) => Some(
+            RiskKind::OtherMachine
+                .because(format!("{id} is the controller of another machine: check the address")),
+        ),
+        None => Some(RiskKind::Unverified.because("the host doesn't know its controller")),
+    };
+    let identity = Some(guid.iter().map(|byte| format!("{byte:02x}")).collect());
+    Ok(Findings { identity, risks: Vec::from_iter(risk) })
 }
 
 /// In the order of IPMI, as `ipmitool` prints them. Linux prints groups, and turns the first three around.
@@ -106,20 +124,22 @@ fn guid_bytes(text: &str) -> Option<Vec<u8>> {
 }
 
 /// The `list` of `fence_pve` 4.12 fails on numeric IDs. But its log has the answers of Proxmox.
-async fn of_guest(order: &FenceOrder, id: &str, host: &KnownHost) -> Result<(), Risk> {
-    let log =
-        ask_fence_agent(order, FenceQuestion::VerboseStatus).await.map_err(Risk::Unverified)?;
+async fn of_guest(order: &FenceOrder, id: &str, host: &KnownHost) -> Result<Findings, String> {
+    let log = ask_fence_agent(order, FenceQuestion::VerboseStatus).await?;
     let answers =
         log.lines().filter_map(|line| serde_json::from_str::<Value>(&line[line.find('{')?..]).ok());
-    match answers.map(|it| it["data"].clone()).find(|it| it["name"].is_string()) {
-        Some(guest) if host.has_name_of(&guest) => Ok(()),
-        Some(guest) => Err(Risk::Harm(format!("{id} is named {}: check the ID", guest["name"]))),
-        None => Err(Risk::Unverified(format!("{} doesn't tell its name", order.agent))),
-    }
+    let guest = answers.map(|it| it["data"].clone()).find(|it| it["name"].is_string());
+    let guest = guest.ok_or_else(|| format!("{} doesn't tell its name", order.agent))?;
+    let why = format!("{id} is named {}: check the ID", guest["name"]);
+    let risk = (!host.has_name_of(&guest)).then(|| RiskKind::OtherName.because(why));
+    Ok(Findings {
+        identity: guest["name"].as_str().map(str::to_owned),
+        risks: Vec::from_iter(risk),
+    })
 }
 
 /// `fence_aws` describes no instance, but lists those that pass a filter of EC2.
-async fn of_instance(order: &FenceOrder, id: &str, host: &KnownHost) -> Result<Vec<Risk>, String> {
+async fn of_instance(order: &FenceOrder, id: &str, host: &KnownHost) -> Result<Findings, String> {
     let instances = async |filter: &str, value: &str| {
         let mut order = order.clone();
         order.params.insert("filter".to_owned(), format!("{filter}={value}"));
@@ -131,17 +151,21 @@ async fn of_instance(order: &FenceOrder, id: &str, host: &KnownHost) -> Result<V
     let passes = async |filter: &str, value: &str| {
         Ok::<_, String>(instances(filter, value).await?.iter().any(|it| it == id))
     };
-    let erases = |disk: &String| Risk::Harm(format!("a stop would erase its disk \"{disk}\""));
+    let erases = |disk: &String| {
+        RiskKind::ErasedDisk.because(format!("a stop would erase its disk \"{disk}\""))
+    };
     let mut risks = Vec::from_iter(host.machine.volatile_disk.iter().map(erases));
     if !host.has_reported {
-        risks.push(Risk::Unverified(
-            "the host has not reported its disks, and a stop erases an instance store".to_owned(),
-        ));
+        risks.push(
+            RiskKind::Unverified.because(
+                "the host has not reported its disks, and a stop erases an instance store",
+            ),
+        );
     }
     if passes("instance-id", id).await != Ok(true) {
         let why = "doesn't list it; a stop erases an instance store, and changes a public address that is no Elastic IP";
-        risks.push(Risk::Unverified(format!("{} {why}", order.agent)));
-        return Ok(risks);
+        risks.push(RiskKind::Unverified.because(format!("{} {why}", order.agent)));
+        return Ok(Findings { identity: None, risks });
     }
     let mut owners = Vec::new();
     for ip in &host.addresses {
@@ -154,9 +178,11 @@ async fn of_instance(order: &FenceOrder, id: &str, host: &KnownHost) -> Result<V
     }
     match owners.first() {
         Some(_) if owners.iter().any(|it| it == id) => {}
-        Some(other) => risks
-            .push(Risk::Harm(format!("its address belongs to {other}, not to {id}: check the ID"))),
-        None => risks.push(Risk::Unverified("no instance has an address of the host".to_owned())),
+        Some(other) => risks.push(
+            RiskKind::OtherMachine
+                .because(format!("its address belongs to {other}, not to {id}: check the ID")),
+        ),
+        None => risks.push(RiskKind::Unverified.because("no instance has an address of the host")),
     }
     // EC2 lists only the disks on EBS. It may call `xvda` /dev/sda or /dev/sda1.
     for disk in &host.machine.xen_disks {
@@ -166,11 +192,12 @@ async fn of_instance(order: &FenceOrder, id: &str, host: &KnownHost) -> Result<V
         }
     }
     if passes("network-interface.association.ip-owner-id", "amazon").await? {
-        risks.push(Risk::Harm(
-            "a stop would change its public address: give it an Elastic IP".to_owned(),
-        ));
+        risks.push(
+            RiskKind::NewAddress
+                .because("a stop would change its public address: give it an Elastic IP"),
+        );
     }
-    Ok(risks)
+    Ok(Findings { identity: Some(id.to_owned()), risks })
 }
 
 #[cfg(test)]

@@ -1,32 +1,50 @@
 //! Decides whether a provider's description is that of a host. Names and private addresses repeat in each project.
 
-use node_host::internal::Machine;
+use crate::system::machine::Machine;
+use protocol::agent::paths::facts;
 use serde_json::Value;
-use std::net::IpAddr;
+use std::{
+    collections::BTreeMap,
+    net::{IpAddr, SocketAddr},
+};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Likeness {
+pub enum Likeness {
     Same,
     /// It is enough for an ID that an operator has named.
     Possible,
     Other,
 }
 
-pub(super) struct KnownHost {
-    pub(super) name: String,
-    pub(super) addresses: Vec<IpAddr>,
-    pub(super) machine: Machine,
+pub struct KnownHost {
+    pub name: String,
+    pub addresses: Vec<IpAddr>,
+    pub machine: Machine,
     /// Otherwise, nothing is known about its machine.
-    pub(super) has_reported: bool,
+    pub has_reported: bool,
 }
 
 impl KnownHost {
-    pub(super) fn has_name_of(&self, machine: &Value) -> bool {
+    /// A host with its address in the log, and the facts of its last report.
+    pub fn new(
+        name: String,
+        address: Option<SocketAddr>,
+        facts: &BTreeMap<String, String>,
+    ) -> Self {
+        Self {
+            name,
+            addresses: facts::addresses(facts).chain(address).map(|it| it.ip()).collect(),
+            machine: Machine::from_facts(facts),
+            has_reported: !facts.is_empty(),
+        }
+    }
+
+    pub fn has_name_of(&self, machine: &Value) -> bool {
         let first = |name: &str| name.split('.').next().map(str::to_lowercase);
         machine["name"].as_str().and_then(first) == first(&self.name)
     }
 
-    pub(super) fn compare(&self, machine: &Value) -> Likeness {
+    pub fn compare(&self, machine: &Value) -> Likeness {
         let has = |text: &&str| self.addresses.iter().any(|ip| is_in(text, *ip));
         let [public, private] = addresses_of(machine);
         let (has_name, has_private) = (self.has_name_of(machine), private.iter().any(has));
