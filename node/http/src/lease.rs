@@ -1,6 +1,6 @@
 //! Ends a request that outlasts the access of its client: an open page, a long poll, or a slow upload.
 //!
-//! The guards wrap each handler in this, so a new stream needs no check of its own.
+//! Every handler runs inside it, so a new stream needs no check of its own.
 
 use crate::error::ApiError;
 use axum::{

@@ -342,6 +342,9 @@ fn one_command_lets_a_phone_in_and_no_one_else() -> Result<()> {
     })?;
     ensure!(tests::web::get(shop.port(0), "/v1/hosts", "")?.status == 200, "it needs no token");
 
+    browser.open(&page)?;
+    browser.sees("Live.")?;
     shop.mesh[0].ok(&["operator", "remove", "anna"])?;
+    browser.sees("Disconnected")?;
     until("the address is closed", || ask("/livez", &[]).is_err().then_some(()))
 }
