@@ -1,6 +1,7 @@
 """Finds all that is worse off with the agent than on the twin. It is pure."""
 
 import itertools
+import re
 from pathlib import PurePosixPath
 
 from .plan import is_data, is_within
@@ -12,6 +13,8 @@ VOLATILE = ["/tmp", "/var/tmp", "/var/cache", "/var/lib/hearten"]
 LOGS = "/var/log"
 # A queue there can be empty whenever the survey looks.
 SPOOL = "/var/spool"
+# A container that starts during the round has another ID on each side.
+CONTAINER_ID = re.compile(r"\b[0-9a-f]{64}\b")
 
 
 def harmed_files(plan, survey, side, twin):
@@ -24,6 +27,8 @@ def harmed_files(plan, survey, side, twin):
         """The stack removes some of its own files, as in a queue."""
         is_new = path in side.get("new_in_this_boot", [])
         is_passing = path in survey["written"] or is_new or PurePosixPath(path).parent in tidied
+        if is_new and CONTAINER_ID.search(path) and CONTAINER_ID.sub("ID", path) in (CONTAINER_ID.sub("ID", one) for one in removed):
+            return True
         return is_within(path, removed) or (is_data(path, survey) and is_passing) or (is_new and is_within(path, [SPOOL]))
 
     def may_change(path):
