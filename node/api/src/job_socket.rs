@@ -49,6 +49,9 @@ pub struct JobReport {
     pub run: u64,
     /// The end of the output.
     pub output: String,
+    /// The error in it, without the arguments and variables of the job. Only this may leave the host.
+    #[serde(default)]
+    pub quote: String,
 }
 
 /// The name follows from the directory itself, so all paths to it lead to the same agent.
@@ -171,8 +174,13 @@ mod tests {
             UnixListener::bind_addr(&SocketAddr::from_abstract_name(&name).unwrap()).unwrap();
         net::listen(&listener, 0).unwrap();
         let _fills_the_queue = connect(&name).unwrap();
-        let report =
-            JobReport { job: "a".to_owned(), signal: Signal::Start, run: 1, output: String::new() };
+        let report = JobReport {
+            job: "a".to_owned(),
+            signal: Signal::Start,
+            run: 1,
+            output: String::new(),
+            quote: String::new(),
+        };
         assert_eq!(send(folder.path(), &report).unwrap_err().exit_code, Exit::Unavailable);
     }
 }

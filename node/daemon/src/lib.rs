@@ -43,7 +43,7 @@ pub mod upgrade;
 #[doc(hidden)]
 pub use cluster::fuzz_targets::{MESSAGES, filter_gossip};
 #[doc(hidden)]
-pub use intake::job_spool;
+pub use intake::{job_output, job_spool};
 #[doc(hidden)]
 pub use node_api::peer_messages::{PeerRequest, PeerResponse};
 

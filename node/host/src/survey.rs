@@ -1,5 +1,7 @@
 //! How busy this host is, and what it runs that no check sees.
 
+pub mod crontabs;
+
 use crate::{
     checks::{averages::cpu_ticks, host_checks},
     coverage::{self, Gaps},
@@ -20,11 +22,9 @@ use std::{
     time::Duration,
 };
 
-const CRONTABS: [&str; 4] =
-    ["/etc/crontab", "/etc/cron.d/*", "/var/spool/cron/*", "/var/spool/cron/crontabs/*"];
-
 /// Lines with one of these report already, or belong to the system and leave their work to others.
-const NO_OWN_JOB: [&str; 4] = ["hearten job run", "run-parts", "/run/systemd/system", "debian-sa1"];
+const NO_OWN_JOB: [&str; 5] =
+    ["hearten job run", " --cron 2>/dev/null)", "run-parts", "/run/systemd/system", "debian-sa1"];
 
 const CPU_SAMPLE: Duration = Duration::from_millis(250);
 const UNINSTALLED_SHOWN_FOR: Duration = Duration::from_secs(7 * 86_400);
@@ -143,31 +143,16 @@ pub async fn take(facts: &Facts, checks: &[CheckSpec]) -> Result<Survey, String>
 
 /// The files of this host with jobs that don't report, each with their number.
 fn unwatched_crontabs() -> impl Iterator<Item = (PathBuf, usize)> {
-    crontabs().filter_map(|file| {
+    crontabs::read_by_cron().filter_map(|file| {
         let count = own_jobs(&String::from_utf8_lossy(&fs::read(&file).ok()?));
         (count > 0).then_some((file, count))
     })
 }
 
-/// Cron skips the copies that editors and packages leave in `cron.d`.
-pub(crate) fn crontabs() -> impl Iterator<Item = PathBuf> {
-    let is_copy = |path: &Path| {
-        let name = path.file_name().unwrap_or_default().to_string_lossy();
-        name.starts_with('.')
-            || name.ends_with('~')
-            || name.contains(".dpkg-")
-            || name.contains(".rpm")
-    };
-    CRONTABS
-        .into_iter()
-        .flat_map(crate::inventory::paths)
-        .filter(move |it| it.is_file() && !is_copy(it))
-}
-
 pub(crate) mod internal {
-    /// The crontabs of this host.
+    /// The crontabs of this host, also those that cron skips.
     pub fn crontabs() -> Vec<std::path::PathBuf> {
-        super::crontabs().collect()
+        super::crontabs::all().collect()
     }
 
     /// Whether this line of a crontab is a job of an admin that doesn't report yet.
@@ -182,7 +167,7 @@ fn cron_jobs() -> impl Iterator<Item = Unwatched> {
 }
 
 pub(crate) fn is_own_job(line: &str) -> bool {
-    line.trim_start().starts_with(|c: char| c.is_ascii_digit() || "*@".contains(c))
+    line.trim_start().starts_with(|c: char| c.is_ascii_digit() || "*@-".contains(c))
         && !NO_OWN_JOB.iter().any(|sign| line.contains(sign))
 }
 

@@ -1,14 +1,20 @@
-//! Crontabs: each job becomes a check that expects it. Cron still runs the job, with a wrapper.
+//! Crontabs: each job becomes a check that expects it. Cron still runs the job, with a hook that reports it.
 
 use crate::{
-    cron_script::{
-        has_marked_bytes, quoted, script_length, with_harmless_guards, with_marked_bytes,
-        without_discard,
-    },
+    cron_line::{JobLine, hook, job_name_in, variable},
+    cron_quoted::unquoted,
+    cron_script::job_programs,
     files::File,
     output::{Import, Keys, NoteKind, Output, Place},
+    passwords,
 };
-use std::{collections::BTreeMap, io, path::Path};
+use std::{io, path::Path};
+
+/// The shells that understand the hook.
+const SHELLS: [&str; 7] = ["sh", "bash", "dash", "ash", "ksh", "mksh", "zsh"];
+
+/// The next comment is a line of a crontab.
+const REPLACE: &str = "Replace that line with:";
 
 /// With a longer one, Debian's cron ignores the whole file.
 const COMMAND_BYTES_MAX: usize = 990;
@@ -28,73 +34,48 @@ pub struct CronOptions {
     pub program: String,
 }
 
-struct Job<'a> {
-    schedule: String,
-    /// The user and the command, or only the command.
-    rest: &'a str,
-}
-
-/// By their numbers.
-pub(crate) type NewLines = BTreeMap<usize, String>;
-
 pub fn cron(path: &Path, options: &CronOptions) -> io::Result<Import> {
-    translate(path, options, &|_| true).map(|(import, _)| import)
-}
-
-/// The name under which a line reports its job.
-pub(crate) fn job_name_in(line: &str) -> Option<&str> {
-    line.split_once(" job run ")
-        .filter(|(before, _)| before.contains("hearten"))
-        .map(|(_, rest)| first_word(rest).0)
-}
-
-/// Only for the jobs whose lines are wanted.
-pub(crate) fn translate(
-    path: &Path,
-    options: &CronOptions,
-    is_wanted: &dyn Fn(&str) -> bool,
-) -> io::Result<(Import, NewLines)> {
-    let (file, mut out, mut new_lines) = (File::read(path)?, Output::default(), NewLines::new());
-    for name in file.lines().filter(|(_, it)| !is_wanted(it)).filter_map(|(_, it)| job_name_in(it))
-    {
-        out.unique_name(name);
-    }
-    let names_users =
-        options.is_of_the_system || (options.user.is_none() && is_of_the_system(&file, options));
-    let owner = options.user.clone().or_else(|| {
-        let name = path.file_name().filter(|_| path.starts_with("/var/spool/cron"))?;
-        Some(name.to_string_lossy().into_owned())
-    });
-    let origin = origin(path, owner.as_deref());
-    let (mut shell, mut zone) = ("/bin/sh", options.time_zone.as_deref());
-    for (at, line) in file.lines() {
-        match variable(line) {
-            Some(("SHELL", value)) => shell = value,
-            Some(("CRON_TZ", value)) => {
-                zone = Some(value);
-                let text = "CRON_TZ became time_zone, which is wrong for Debian's cron: it ignores this line";
-                out.note(&at, NoteKind::Approximated, text);
-            }
-            Some((name, _)) => {
-                out.note(&at, NoteKind::Skipped, format!("{name} stays in the crontab"))
-            }
-            None if !is_wanted(line) => {}
+    let (file, mut out) = (File::read(path)?, Output::default());
+    let mut crontab = Crontab::new(&file, options, &mut out);
+    for (at, text) in file.lines() {
+        if crontab.read_variable(&at, text, &mut out) {
+            continue;
+        }
+        out.import.found += 1;
+        let line = file.foreign_lines.get(&at.line).map_or(text.as_bytes(), Vec::as_slice);
+        let bare = unquoted(line).unwrap_or_else(|| line.to_vec());
+        let Some(job) = crontab.watch(&at, &bare, job_name_in(line), &mut out) else { continue };
+        let whole = str::from_utf8(&job.line).ok().filter(|it| !passwords::is_in_text(it));
+        let comments = match whole {
+            Some(line) => [REPLACE.to_owned(), format!("  {line}")].to_vec(),
+            None if job.line == line => Vec::new(),
             None => {
-                out.import.found += 1;
-                let (owner, origin) = (owner.as_deref(), origin.as_str());
-                let job = Line { at: &at, options, owner, origin, names_users, shell, zone };
-                let exact = file.foreign_lines.get(&at.line).map(|bytes| with_marked_bytes(bytes));
-                match job.translate(exact.as_deref().unwrap_or(line), &mut out) {
-                    Ok(new_line) => {
-                        out.import.translated += 1;
-                        new_lines.insert(at.line, new_line);
-                    }
-                    Err((kind, why)) => out.note(&at, kind, why),
-                }
+                let text = "its line has a password or is not UTF-8, so the comment only has the part to add";
+                out.note(&at, NoteKind::Approximated, text);
+                [format!("Put this before its command: {}", hook(&options.program, &job.name))]
+                    .to_vec()
             }
+        };
+        match out.add(&at, &Vec::from_iter(comments.iter().map(String::as_str)), job.check) {
+            Ok(()) => out.import.translated += 1,
+            Err(why) => out.note(&at, NoteKind::Mistake, why),
         }
     }
-    Ok((out.finish(), new_lines))
+    Ok(out.finish())
+}
+
+/// A file of `hearten import cron`, as the mesh gets it. Any line of a crontab may have a password.
+pub fn without_crontab_lines(text: &str) -> String {
+    let mut is_next = false;
+    String::from_iter(text.split_inclusive('\n').map(|line| {
+        let is_announced = line.strip_prefix("# ").is_some_and(|it| it.trim_end() == REPLACE);
+        // The numbers of the lines stay.
+        if std::mem::replace(&mut is_next, is_announced) && line.starts_with('#') {
+            "#\n"
+        } else {
+            line
+        }
+    }))
 }
 
 /// The name that tells the jobs of this file from those of the other crontabs of its host. `/etc/crontab` needs nothing.
@@ -109,33 +90,12 @@ fn origin(path: &Path, owner: Option<&str>) -> String {
     }
 }
 
-fn variable(line: &str) -> Option<(&str, &str)> {
-    let (name, value) = line.split_once('=')?;
-    let name = name.trim().trim_matches(['"', '\'']);
-    (!name.is_empty() && !name.contains(char::is_whitespace))
-        .then(|| (name, value.trim().trim_matches(['"', '\''])))
-}
-
-fn first_word(text: &str) -> (&str, &str) {
-    let (word, rest) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
-    (word, rest.trim_start())
-}
-
-fn job(line: &str) -> Job<'_> {
-    let (mut fields, mut rest) = (Vec::new(), line);
-    for _ in 0..if line.starts_with('@') { 1 } else { 5 } {
-        let (field, after) = first_word(rest);
-        fields.push(field);
-        rest = after;
-    }
-    Job { schedule: fields.join(" "), rest }
-}
-
 /// Whether the lines name their users, as in `/etc/crontab`. A copy is recognized by such a line.
 fn is_of_the_system(file: &File, options: &CronOptions) -> bool {
     let folder = file.path.parent().and_then(Path::file_name).unwrap_or_default();
     let names_user = |line: &str| {
-        let (user, command) = first_word(job(line).rest);
+        let JobLine { user, command, .. } = JobLine::of(line.as_bytes(), true);
+        let user = user.as_deref().unwrap_or_default();
         // Some accounts are named like programs.
         let is_program = ["sync", "mail", "man", "lp", "mysql", "backup"].contains(&user);
         !command.is_empty()
@@ -149,117 +109,138 @@ fn is_of_the_system(file: &File, options: &CronOptions) -> bool {
             || jobs.any(|(_, line)| names_user(line)))
 }
 
-/// The settings that apply to a line.
-struct Line<'a> {
-    at: &'a Place,
+/// The settings that apply to the next line.
+pub(crate) struct Crontab<'a> {
     options: &'a CronOptions,
-    owner: Option<&'a str>,
-    origin: &'a str,
-    names_users: bool,
-    shell: &'a str,
-    zone: Option<&'a str>,
+    owner: Option<String>,
+    /// The beginning of the names of its jobs.
+    prefix: String,
+    pub(crate) names_users: bool,
+    shell: String,
+    zone: Option<String>,
 }
 
-impl Line<'_> {
-    /// Returns the line that reports the job.
-    fn translate(&self, line: &str, out: &mut Output) -> Result<String, (NoteKind, String)> {
-        let Job { schedule, rest } = job(line);
-        let (column, command) = if self.names_users { first_word(rest) } else { ("", rest) };
-        if command.is_empty() {
-            let form = if self.names_users { "a user and a command" } else { "a command" };
-            return Err((
-                NoteKind::Mistake,
-                format!("a job needs five fields for the time, and then {form}"),
-            ));
+pub(crate) struct WatchedLine {
+    pub(crate) name: String,
+    /// In TOML.
+    pub(crate) check: String,
+    pub(crate) line: Vec<u8>,
+}
+
+impl<'a> Crontab<'a> {
+    /// It reserves the names of the jobs that report already.
+    pub(crate) fn new(file: &File, options: &'a CronOptions, out: &mut Output) -> Self {
+        for name in file.lines().filter_map(|(_, it)| job_name_in(it.as_bytes())) {
+            out.reserve(name);
         }
-        if schedule == "@reboot" {
-            return Err((
-                NoteKind::Skipped,
-                "@reboot has no time at which the job can be expected".to_owned(),
-            ));
+        let owner = options.user.clone().or_else(|| {
+            let name =
+                file.path.file_name().filter(|_| file.path.starts_with("/var/spool/cron"))?;
+            Some(name.to_string_lossy().into_owned())
+        });
+        Self {
+            options,
+            prefix: format!("{}-{}-", options.host, origin(&file.path, owner.as_deref())),
+            owner,
+            names_users: options.is_of_the_system
+                || (options.user.is_none() && is_of_the_system(file, options)),
+            shell: "/bin/sh".to_owned(),
+            zone: options.time_zone.clone(),
         }
-        let host = &self.options.host;
-        let wrapped_name =
-            command.split_once("hearten job run ").map(|(_, rest)| first_word(rest).0);
-        let prefix = format!("{host}-{}-", self.origin);
-        let name = out.unique_name(
-            &wrapped_name.map_or_else(|| format!("{prefix}{}", subject(command)), str::to_owned),
-        );
-        let user = Some(column).filter(|_| self.names_users).or(self.owner);
-        let mut keys: Keys =
-            vec![("job", name.as_str().into()), ("cron", schedule.as_str().into())];
-        keys.extend(self.zone.map(|zone| ("time_zone", zone.into())));
-        keys.push(("host", host.into()));
-        keys.extend(user.filter(|user| *user != "root").map(|user| ("user", user.into())));
-        let input = command.split_at(script_length(command)).1;
-        if has_marked_bytes(if wrapped_name.is_some() { command } else { input }) {
-            return Err((
-                NoteKind::Skipped,
-                "this line is not UTF-8: wrap the job by hand".to_owned(),
-            ));
+    }
+
+    /// Returns whether the line sets one.
+    pub(crate) fn read_variable(&mut self, at: &Place, line: &str, out: &mut Output) -> bool {
+        match variable(line) {
+            Some(("SHELL", value)) => value.clone_into(&mut self.shell),
+            Some(("CRON_TZ", value)) => {
+                self.zone = Some(value.to_owned());
+                let text = "CRON_TZ became time_zone, which is wrong for Debian's cron: it ignores this line";
+                out.note(at, NoteKind::Approximated, text);
+            }
+            Some((name, _)) => {
+                out.note(at, NoteKind::Skipped, format!("{name} stays in the crontab"));
+            }
+            None => return false,
         }
-        let wrapped =
-            if wrapped_name.is_some() { command.to_owned() } else { self.wrap(&name, command) };
-        if wrapped.len() > COMMAND_BYTES_MAX {
-            let why = "its line would be too long for cron: move the command into a script";
-            return Err((NoteKind::Skipped, why.to_owned()));
-        }
-        let new_line =
-            [schedule.as_str(), column, &wrapped].into_iter().filter(|part| !part.is_empty());
-        let new_line = format!("  {}", new_line.collect::<Vec<_>>().join(" "));
-        // The job keeps the name that its line reports. A host such as redis-1 is no recipe.
-        let check_name =
-            if name.starts_with(&prefix) { name.clone() } else { out.apart_from_recipes(&name) };
-        let check = out.check(&check_name, keys);
-        out.add(self.at, &["Replace that line with:", &new_line], check)
-            .map_err(|why| (NoteKind::Mistake, why))?;
+        true
+    }
+
+    /// Whether this name comes from a program of the line, and not from an argument.
+    pub(crate) fn is_named_after_program(&self, name: &str, line: &[u8]) -> bool {
+        let numbered = name.rsplit_once('-').filter(|(_, it)| it.parse::<u16>().is_ok());
+        let programs = job_programs(JobLine::of(line, self.names_users).script());
+        programs.iter().any(|program| {
+            let usual = Output::default().unique_name(&format!("{}{program}", self.prefix));
+            usual == name || numbered.is_some_and(|(base, _)| base == usual)
+        })
+    }
+
+    /// The job keeps `name`, if it has one. If it can't be watched, a note says why.
+    pub(crate) fn watch(
+        &self,
+        at: &Place,
+        line: &[u8],
+        name: Option<String>,
+        out: &mut Output,
+    ) -> Option<WatchedLine> {
+        let job = JobLine::of(line, self.names_users);
+        let user = job.user.as_deref().or(self.owner.as_deref());
+        let watched = self.translate(&job, user, name, out);
+        let watched = watched.map_err(|(kind, why)| out.note(at, kind, why)).ok()?;
         if user.is_none() {
             let text = "it was read as a job of root: name the owner with --user, or add --system if the line names a user";
-            out.note(self.at, NoteKind::Approximated, text);
+            out.note(at, NoteKind::Approximated, text);
         }
-        Ok(new_line.trim_start().to_owned())
+        Some(watched)
     }
 
-    fn wrap(&self, name: &str, command: &str) -> String {
-        let (script, input) = command.split_at(script_length(command));
-        let (script, discard) = without_discard(script);
-        let quoted = if self.shell.ends_with("csh") {
-            quoted(script)
-        } else {
-            quoted(&with_harmless_guards(script))
+    fn translate(
+        &self,
+        job: &JobLine<'_>,
+        user: Option<&str>,
+        name: Option<String>,
+        out: &mut Output,
+    ) -> Result<WatchedLine, (NoteKind, String)> {
+        let skipped = |why: &str| Err((NoteKind::Skipped, why.to_owned()));
+        if job.command.is_empty() {
+            let form = if self.names_users { "a user and a command" } else { "a command" };
+            let why = format!("a job needs five fields for the time, and then {form}");
+            return Err((NoteKind::Mistake, why));
+        }
+        if job.schedule == "@reboot" {
+            return skipped("@reboot has no time at which the job can be expected");
+        }
+        let reports = job_name_in(job.command).is_some();
+        if !reports && !SHELLS.contains(&self.shell.rsplit('/').next().unwrap_or_default()) {
+            return skipped(
+                "its SHELL is no POSIX shell: wrap the job in `hearten job run` by hand",
+            );
+        }
+        let name = match name {
+            Some(name) => out.claim(&name),
+            None => {
+                let program = job_programs(job.script()).into_iter().next();
+                out.unique_name(&format!("{}{}", self.prefix, program.as_deref().unwrap_or("job")))
+            }
         };
-        let (program, shell) = (&self.options.program, self.shell);
-        let wrapper = format!("{program} job run {name} --");
-        // The job must outlive an uninstall. The shell would not remove quotes from the output of `echo`.
-        let is_plain = program.starts_with('/')
-            && !program.contains(['\'', '"', '\\'])
-            && !shell.ends_with("csh");
-        let wrapper = if is_plain {
-            format!("$(test -x {} && echo {wrapper})", first_word(program).0)
-        } else {
-            wrapper
-        };
-        format!("{wrapper} {shell} -c {quoted}{discard}{input}")
+        let hook = if reports { String::new() } else { hook(&self.options.program, &name) };
+        if hook.contains('%') {
+            return skipped("cron can't call a `hearten` that has a % in its path");
+        }
+        if hook.len() + job.command.len() > COMMAND_BYTES_MAX {
+            return skipped("its line would be too long for cron: move the command into a script");
+        }
+        let mut keys: Keys =
+            vec![("job", name.as_str().into()), ("cron", job.schedule.as_str().into())];
+        keys.extend(self.zone.as_ref().map(|zone| ("time_zone", zone.into())));
+        keys.push(("host", self.options.host.as_str().into()));
+        keys.extend(user.filter(|user| *user != "root").map(|user| ("user", user.into())));
+        // The job keeps the name that its line reports. A host such as redis-1 is no recipe.
+        let is_usual = name.starts_with(self.prefix.trim_end_matches('-'));
+        let check_name = if is_usual { name.clone() } else { out.apart_from_recipes(&name) };
+        let check = out.check(&check_name, keys);
+        Output::validate(&check).map_err(|why| (NoteKind::Mistake, why))?;
+        Ok(WatchedLine { name, check, line: [job.head, hook.as_bytes(), job.command].concat() })
     }
-}
-
-/// A name for a job: the script that its last command runs.
-fn subject(command: &str) -> &str {
-    let command = command.split(" #").next().unwrap_or(command);
-    let is_word = |word: &&str| {
-        word.contains(char::is_alphabetic)
-            && !word.starts_with(['-', '$'])
-            && !word.contains('=')
-            && !["sudo", "env", "nice", "then", "fi", "done", "true"].contains(word)
-    };
-    let named = |command: &'_ str| command.split_whitespace().filter(is_word).count() > 0;
-    let commands =
-        command.split("||").flat_map(|part| part.split("&&")).flat_map(|part| part.split(';'));
-    let last = commands
-        .filter_map(|one| one.split(['>', '|', '%']).next())
-        .filter(|one| named(one))
-        .last();
-    let words: Vec<&str> = last.unwrap_or("job").split_whitespace().filter(is_word).collect();
-    let word = words.iter().take(2).rfind(|word| word.contains('/')).or(words.first());
-    word.and_then(|word| word.trim_end_matches('/').rsplit('/').next()).unwrap_or("job")
 }

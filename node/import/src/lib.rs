@@ -4,12 +4,17 @@
 //! that come out are valid, because `output` reads each one as the mesh would.
 
 mod cron;
+mod cron_line;
+mod cron_managers;
+mod cron_quoted;
 mod cron_script;
 mod crontab_edit;
 mod files;
 mod monit;
 mod nrpe;
 mod output;
+mod passwords;
+mod shell;
 #[cfg(test)]
 mod tests;
 
@@ -21,5 +26,11 @@ pub use output::{Import, Note, NoteKind};
 /// Items for Hearten's own crates.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::crontab_edit::{CrontabEdit, unwatched_crontab, watched_crontab};
+    pub use crate::{
+        cron::without_crontab_lines,
+        cron_line::without_hook,
+        cron_script::{discarded_errors, end_of_guards, job_programs},
+        crontab_edit::{CrontabEdit, WatchedJob, unwatched_crontab, watched_crontab},
+        shell::command_words,
+    };
 }

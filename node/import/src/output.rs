@@ -1,8 +1,9 @@
 //! Collects the documents and the notes of an import.
 
+use crate::passwords;
 use protocol::{
     document::{bundle::Source, parse::parse},
-    types::id::Labels,
+    types::id::{Labels, Name},
 };
 use serde::Serialize;
 use std::{collections::BTreeSet, fmt, rc::Rc};
@@ -72,6 +73,8 @@ pub(crate) struct Output {
     /// The hosts of all checks that run on a host.
     labels: Labels,
     names: BTreeSet<String>,
+    /// Only `claim` hands these out.
+    reserved: BTreeSet<String>,
     noted: BTreeSet<String>,
 }
 
@@ -116,11 +119,37 @@ impl Output {
         let base = Some(base.trim_start_matches(['.', '_', '-'])).filter(|base| !base.is_empty());
         let base = base.unwrap_or("check");
         let (mut name, mut number) = (base.to_owned(), 1);
-        while !self.names.insert(name.clone()) {
+        while self.reserved.contains(&name) || !self.names.insert(name.clone()) {
             number += 1;
             name = format!("{base}-{number}");
         }
         name
+    }
+
+    pub(crate) fn reserve(&mut self, name: String) {
+        self.reserved.insert(name);
+    }
+
+    /// A reserved name, or one with a number if it is claimed again.
+    pub(crate) fn claim(&mut self, name: &str) -> String {
+        self.reserved.remove(name);
+        // It may have the greatest length and a number already.
+        if Name::parse(name).is_ok() && self.names.insert(name.to_owned()) {
+            return name.to_owned();
+        }
+        self.unique_name(name)
+    }
+
+    /// # Errors
+    /// Why the mesh would refuse these documents, or must not get them.
+    pub(crate) fn validate(text: &str) -> Result<(), String> {
+        // A problem may quote the password.
+        if passwords::is_in_documents(text) {
+            return Err(passwords::ADVICE.to_owned());
+        }
+        parse(&Source { file: String::new(), text: text.to_owned() }).map(drop).map_err(
+            |problems| problems.list().first().map_or("", |problem| &problem.message).to_owned(),
+        )
     }
 
     pub(crate) fn check(&self, name: &str, mut keys: Keys) -> String {
@@ -134,24 +163,20 @@ impl Output {
     /// Adds documents with a comment that says where they come from.
     ///
     /// # Errors
-    /// Why the mesh would refuse them.
+    /// See [`Output::validate`].
     pub(crate) fn add(
         &mut self,
         at: &Place,
         comments: &[&str],
         text: String,
     ) -> Result<(), String> {
-        let source = Source { file: String::new(), text };
-        if let Err(problems) = parse(&source) {
-            let first = problems.list().first().map_or("", |problem| &problem.message);
-            return Err(first.to_owned());
-        }
+        Self::validate(&text)?;
         let origin = format!("From {}:{}", at.file, at.line);
         for comment in [origin.as_str()].iter().chain(comments) {
             let comment = comment.replace(|c: char| c.is_control() && c != '\t', " ");
             self.import.documents.push_str(&format!("# {comment}\n"));
         }
-        self.import.documents.push_str(&source.text);
+        self.import.documents.push_str(&text);
         Ok(())
     }
 

@@ -3,7 +3,7 @@ use protocol::document::{
     bundle::{Bundle, Source},
     validate::read_bundle,
 };
-use std::{ffi::OsStr, fs, os::unix::ffi::OsStrExt, path::Path, process::Command};
+use std::{fs, path::Path, process::Command};
 
 /// Imports the first of the files, and checks that the mesh would accept the result.
 fn import(files: &[(&str, &str)], read: impl Fn(&Path) -> Import) -> Import {
@@ -326,30 +326,26 @@ fn jobs_of_two_crontabs_never_share_a_name() {
 }
 
 #[test]
-fn wrapped_job_does_what_the_original_does_and_a_false_guard_is_no_failure() {
-    let folder = tempfile::tempdir().unwrap();
-    let lines: [(&[u8], i32); 9] = [
-        (b"test -d /no/such && echo job", 0),
-        (b"[ -d / ] && command -v no-such >/dev/null && echo job", 0),
-        (b"[ -d /no/such ] && if true; then echo job; fi", 0),
-        (b"[ 'a && b' = c ] && echo job", 0),
-        (b"test -d / && echo job && exit 3", 3),
-        (b"test -d /no/such && echo job || exit 4", 4),
-        (b"test -d /no/such && echo job; echo later; exit 5", 5),
-        (b"cd /no/such 2>&1 && false || exit 6", 6),
-        (b"echo /srv/caf\xe9 '\xfc'", 0),
-    ];
-    for (command, code) in lines {
-        let path = folder.path().join("crontab");
-        fs::write(&path, [b"0 2 * * * root ", command].concat()).unwrap();
-        let documents = cron(&path, &cron_options(None)).unwrap().documents;
-        let wrapped = documents.split_once(" -- ").unwrap().1.lines().next().unwrap();
-        let run = |script: &[u8]| {
-            Command::new("/bin/sh").arg("-c").arg(OsStr::from_bytes(script)).output().unwrap()
-        };
-        let (original, ours) = (run(command), run(wrapped.as_bytes()));
-        assert_eq!((ours.stdout, ours.status.code()), (original.stdout, Some(code)), "{wrapped}");
-    }
+fn no_import_copies_a_password_and_the_mesh_gets_no_line_of_a_crontab() {
+    let commands =
+        "command[db]=/a/check_mysql -u nagios -p plum\ncommand[port]=/a/check_tcp -p 22\n";
+    let nrpe = import(&[("nrpe.cfg", commands)], |path| nrpe(path, &Default::default()).unwrap());
+    let monit = of_monit(
+        "check program a path '/bin/redis-cli -a plum ping'\nif status != 0 then alert\n\
+         check process b pidfile /b\nstart program '/bin/b --password plum'\n\
+         check host c address c\n\
+         if failed port 80 protocol http with http headers [X-Api-Key: plum] then alert\n\
+         if failed port 6379 send 'AUTH plum' expect OK then alert\n",
+    );
+    assert_eq!((nrpe.translated, notes(&nrpe)), (1, vec![(1, NoteKind::Skipped)]));
+    let refused = monit.notes.iter().filter(|it| it.text.contains("`hearten secret set`"));
+    assert_eq!(Vec::from_iter(refused.map(|it| it.line)), [2, 3, 6, 7], "{monit:#?}");
+    let cron = of_cron("0 1 * * * mysqldump -pplum\n0 2 * * * /srv/sync pear\n", Some("root"));
+    has(&cron, &["before its command: eval \"$(hearten job run db-1-user-root-mysqldump --cron"]);
+    assert!(!format!("{nrpe:?}{monit:?}{cron:?}").contains("plum"));
+    let sent = crate::internal::without_crontab_lines(&cron.documents);
+    assert!(cron.documents.contains("pear") && !sent.contains("pear"), "{sent}");
+    assert_eq!(sent.lines().count(), cron.documents.lines().count());
 }
 
 #[test]
@@ -386,7 +382,7 @@ fn cron_job_gets_a_check_and_a_line_with_the_wrapper() {
     has(
         &import,
         &[
-            r#"30 2 * * * postgres hearten job run db-1-jobs-dump.sh -- /bin/bash -c 'cd / && /opt/dump.sh '"'"'a'"'"' $(date +\%F) >/dev/null'%input"#,
+            r#"30 2 * * * postgres eval "$(hearten job run db-1-jobs-dump.sh --cron 2>/dev/null)"; cd / && /opt/dump.sh 'a' $(date +\%F) >/dev/null%input"#,
             "cron = \"30 2 * * *\"\ntime_zone = \"Europe/Paris\"\nhost = \"db-1\"\nuser = \"postgres\"",
             "job = \"db-1-jobs-dump.sh-2\"\ncron = \"@daily\"",
         ],
@@ -407,7 +403,7 @@ fn crontab_of_a_user_has_no_column_for_the_user_and_is_not_wrapped_twice() {
     has(
         &import,
         &[
-            "-c 'backup now'",
+            "; backup now\n",
             "user = \"anna\"",
             "# 1 * * * * hearten job run old -- /a\n",
             "job = \"old\"",

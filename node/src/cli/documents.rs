@@ -22,6 +22,7 @@ use node_api::{
         protection::ProtectionChange,
     },
 };
+use node_import::internal::without_crontab_lines;
 use protocol::{
     document::{
         bundle::{Bundle, Canary, SignedBundle, Source},
@@ -332,7 +333,8 @@ pub(super) fn history_row(row: &RevisionRow) -> Vec<Cell> {
 pub(super) fn read(paths: &[PathBuf]) -> Result<Vec<Source>, Failure> {
     let files = read_files(paths)?;
     files.note().inspect(|note| format::message(note));
-    Ok(files.sources)
+    let sent = |Source { file, text }| Source { file, text: without_crontab_lines(&text) };
+    Ok(files.sources.into_iter().map(sent).collect())
 }
 
 pub(super) fn read_files(paths: &[PathBuf]) -> Result<DocumentFiles, Failure> {

@@ -50,8 +50,12 @@ pub(super) fn cron_options(
     // Cron's own path lacks /usr/local/bin.
     let own =
         std::env::current_exe().map_err(|error| Failure::new(Exit::Failed, error.to_string()))?;
-    let mut words = vec![own.to_string_lossy()];
     let data = std::path::absolute(session.data()).unwrap_or_else(|_| session.data().to_owned());
+    if own.starts_with(&data) {
+        let message = "the installed `hearten` is older than the mesh, and cron would call it: update its package first";
+        return Err(Failure::new(Exit::Conflict, message));
+    }
+    let mut words = vec![own.to_string_lossy()];
     if data != Path::new(node_setup::data_dir::DEFAULT) {
         words.extend(["--data-dir".into(), data.to_string_lossy()]);
     }

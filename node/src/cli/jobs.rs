@@ -10,8 +10,12 @@ use super::{
 };
 use node_api::{
     Failure, Query, Request,
-    views::jobs::{JobRow, JobView},
+    views::{
+        envelope,
+        jobs::{JobRow, JobView},
+    },
 };
+use node_daemon::job_output;
 
 pub(super) fn list(session: &Session, shown: Shown) -> Result<(), Failure> {
     session.list(Query::Jobs, shown, "no job checks in", |job: &JobRow| {
@@ -20,7 +24,21 @@ pub(super) fn list(session: &Session, shown: Shown) -> Result<(), Failure> {
     })
 }
 
-pub(super) fn job(job: &JobView) -> String {
+/// The output of `hearten job run` is only on the host of the job.
+pub(super) fn show(session: &Session, name: String, shown: Shown) -> Result<(), Failure> {
+    let mut answer = session.ask(Query::Job { name })?;
+    let mut view: JobView = envelope::read(&answer)?;
+    if !session.is_remote()
+        && let Err(error) = job_output::add_to(&mut view, session.data())
+    {
+        format::message(&format!("warning: the output of the job can't be read: {error}"));
+    }
+    answer["body"] = view.body.as_str().into();
+    answer["failed_with"] = view.failed_with.as_str().into();
+    format::show(shown, &answer, || job(&view))
+}
+
+fn job(job: &JobView) -> String {
     let mut facts = [Cell::all(&job.row), cells!(job: uuid, made_at, alert_text)].concat();
     facts.sort();
     let signals = job.recent.iter().map(|signal| cells!(signal: at, event));

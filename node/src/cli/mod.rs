@@ -121,6 +121,9 @@ use std::{path::Path, process::ExitCode};
 /// Runs the command that this process was started with.
 pub fn main() -> ExitCode {
     if std::env::args_os().len() == 1 {
+        if let Some(code) = job_run::cron_hook::run_if_handed_over() {
+            return ExitCode::from(code);
+        }
         format::message(&overview::text());
         return ExitCode::from(Exit::Usage.code());
     }
@@ -373,12 +376,15 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
         }
         Command::Job { command } => match command {
             JobCommand::List(shown) => jobs::list(session, shown)?,
-            JobCommand::Show { name, shown } => {
-                session.show(Query::Job { name }, shown, jobs::job)?;
-            }
+            JobCommand::Show { name, shown } => jobs::show(session, name, shown)?,
             JobCommand::Pause { name } => jobs::pause(session, name, true)?,
             JobCommand::Resume { name } => jobs::pause(session, name, false)?,
-            JobCommand::Run { name, command } => return Ok(job_run::run(session, &name, &command)),
+            JobCommand::Run { name, cron: true, .. } => {
+                job_run::cron_hook::print(session.data(), name)?
+            }
+            JobCommand::Run { name, command, .. } => {
+                return Ok(job_run::run(session, &name, &command));
+            }
         },
         Command::Alert { command } => match command {
             AlertCommand::List(shown) => alerts::list(session, shown)?,

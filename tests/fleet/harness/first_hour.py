@@ -44,7 +44,7 @@ def report_a_job(fleet):
     fleet.admin.run("""hearten import cron /etc/cron.d/shop >jobs.toml
         hearten apply jobs.toml
         sed -n 's/^#   //p' jobs.toml >/etc/cron.d/shop""")
-    reported = "hearten job show web-1-shop-cron-has-run | grep -q success"
+    reported = "hearten job show web-1-shop-touch | grep -q success"
     wait_for("the report of the cron job", lambda: fleet.admin.succeeds(reported), pause=2)
 
 

@@ -23,6 +23,7 @@ mod check_kinds;
 mod churn;
 mod comparisons;
 mod containers;
+mod cron_hook;
 mod crontabs;
 mod damaged_files;
 mod demo;

@@ -202,9 +202,10 @@ fn wrapped_line_of_a_crontab_reports_its_exit_code_and_output_and_runs_without_a
 
     mesh.hosts[0].stop()?;
     let output = run()?;
-    let warns = String::from_utf8_lossy(&output.stderr).contains("was not reported");
-    ensure!(output.status.code() == Some(3) && output.stdout == b"done\n" && warns, "{output:?}");
-    ensure!(mesh[0].fails(&["job", "run", "a", "--", "/no/such/program"])?.0 == 127);
+    let is_same = output.stdout == b"done\n" && output.stderr == b"it's full\n";
+    ensure!(output.status.code() == Some(3) && is_same, "{output:?}");
+    let (code, warning) = mesh[0].fails(&["job", "run", "a", "--", "/no/such/program"])?;
+    ensure!(code == 127 && warning.contains("was not reported"), "{warning}");
     Ok(())
 }
 

@@ -164,8 +164,8 @@ fn imported_cron_job_runs_after_the_binary_is_gone() -> Result<()> {
         .split_once("* * * root ")
         .and_then(|(_, rest)| rest.lines().next())
         .context("a line")?;
-    let binary = line.split(' ').find(|word| word.starts_with('/')).context("a program")?;
-    let output = isolated("sh").args(["-c", &line.replace(binary, "/no/such/hearten")]).output()?;
+    let (before, after) = line.split_once("$(/").context("a program")?;
+    let output = isolated("sh").args(["-c", &format!("{before}$(/no/such/{after}")]).output()?;
     ensure!(
         output.status.success() && output.stdout == b"done\n" && output.stderr.is_empty(),
         "{output:?}"

@@ -3,7 +3,10 @@
 use crate::{
     context::Daemon,
     control::commit,
-    intake::job_spool::{self, RESULTS_MAX, SpooledJob, SpooledResult},
+    intake::{
+        job_output,
+        job_spool::{self, RESULTS_MAX, SpooledJob, SpooledResult},
+    },
 };
 use node_api::{
     Exit, Failure, Query,
@@ -58,7 +61,7 @@ async fn record(daemon: Arc<Daemon>, user: u32, report: JobReport) -> Result<(),
         }
         Err(failure) => tracing::warn!(%failure, "earlier results of a job may be missing"),
     }
-    commit_reports(&daemon, vec![(at, report)]).await
+    commit_reports(&daemon, user, vec![(at, report)]).await
 }
 
 async fn watch_spool(daemon: Arc<Daemon>) {
@@ -135,7 +138,7 @@ async fn record_late(
             tracing::info!(?job, result = report.signal.as_str(), "a kept result is outdated");
         }
     }
-    commit_reports(daemon, reports).await
+    commit_reports(daemon, user, reports).await
 }
 
 async fn on_disk<T: Send + 'static>(
@@ -177,6 +180,7 @@ fn still_starting() -> Failure {
 /// Commits reports of one job in a single record.
 async fn commit_reports(
     daemon: &Daemon,
+    user: u32,
     reports: Vec<(Timestamp, JobReport)>,
 ) -> Result<(), Failure> {
     let Some((_, last)) = reports.last() else { return Ok(()) };
@@ -192,13 +196,28 @@ async fn commit_reports(
         None => return Err(still_starting()),
     };
     let mut words = Vec::new();
-    for (at, JobReport { signal, run, output, .. }) in reports {
-        // Every host stores the log.
+    let may_quote = job_output::may_quote(user, rustix::process::geteuid().as_raw());
+    let host = daemon.agent().info().name.to_string();
+    for (at, JobReport { job, signal, run, output, quote }) in reports {
         let mask = daemon.host.secrets.mask();
-        // The wrapper knows no secrets. It only cuts a line that fills the whole report.
-        let is_cut = output.len() + size_of::<char>() > BODY_BYTES_MAX;
-        let output = if is_cut { mask.apply_to_tail(output) } else { output };
-        let body = crate::outgoing::cut(&mask.redact(&output), BODY_BYTES_MAX);
+        // Every host stores the log.
+        let body = if may_quote && !quote.is_empty() {
+            crate::outgoing::cut(&mask.redact_log(&quote), BODY_BYTES_MAX)
+        } else if output.is_empty() {
+            String::new()
+        } else {
+            format!("for its output, run `hearten job show {job}` on {host}")
+        };
+        if !output.is_empty() {
+            // The wrapper knows no secrets. It only cuts a line that fills the whole report.
+            let is_cut = output.len() + size_of::<char>() > BODY_BYTES_MAX;
+            let output = if is_cut { mask.apply_to_tail(output) } else { output };
+            let (data, text) = (daemon.data.clone(), mask.apply(output));
+            let kept = run_blocking(move || job_output::keep(&data, &job, signal, at, text)).await;
+            if let Err(error) = kept.unwrap_or_else(|error| Err(io::Error::other(error))) {
+                tracing::warn!(%error, "the output of a job cannot be kept");
+            }
+        }
         words.push(JobEvent::Ping(Ping {
             job: JobRef::Id(id),
             at,

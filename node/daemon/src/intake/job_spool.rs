@@ -45,7 +45,7 @@ pub(crate) struct SpooledJob {
     pub(crate) files: Vec<PathBuf>,
 }
 
-fn digest(bytes: &[u8]) -> String {
+pub(super) fn digest(bytes: &[u8]) -> String {
     HEXLOWER.encode(&Sha256::digest(bytes)[..8])
 }
 
@@ -168,8 +168,13 @@ mod tests {
     use std::time::Duration;
 
     fn keep_run(data: &Path, job: &str, run: u64) -> SpooledJob {
-        let report =
-            JobReport { job: job.to_owned(), signal: Signal::Success, run, output: String::new() };
+        let report = JobReport {
+            job: job.to_owned(),
+            signal: Signal::Success,
+            run,
+            output: String::new(),
+            quote: String::new(),
+        };
         keep(data, report, UNIX_EPOCH + Duration::from_secs(run)).unwrap();
         list(data, Some(job)).unwrap().remove(0)
     }

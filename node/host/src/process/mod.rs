@@ -15,6 +15,7 @@
 //! for a few milliseconds, and for one second at most.
 
 pub mod bounded_output;
+pub mod job_quote;
 mod options;
 mod output_reader;
 pub(crate) mod priority;

@@ -116,7 +116,10 @@ pub enum JobCommand {
     Run {
         name: String,
         /// It also runs if the agent doesn't answer. Its exit code becomes that of `hearten`.
-        #[arg(last = true, required = true)]
+        #[arg(last = true, required_unless_present = "cron")]
         command: Vec<std::ffi::OsString>,
+        /// Print the shell code that wraps the rest of a cron job's line. `hearten watch --cron` writes such lines.
+        #[arg(long, conflicts_with = "command")]
+        cron: bool,
     },
 }

@@ -1,8 +1,9 @@
 //! Runs the process of a job, and passes signals on to it.
 //!
-//! It stays in the wrapper's process group, so it can use the terminal.
+//! It stays in the wrapper's process group, so it can use the terminal. A job of cron leads its own session, as it does
+//! without the wrapper.
 
-use super::output::JobOutput;
+use super::{cron_hook::HANDOVER, output::JobOutput, taps::Pipe};
 use crate::cli::format;
 use rustix::process::{self, DumpableBehavior, Pid, Signal, WaitId, WaitIdOptions};
 use signal_hook::{
@@ -58,7 +59,13 @@ pub(super) fn exec_if_child(command: &[OsString]) -> Option<io::Error> {
     if parent_id() != wrapper {
         return Some(io::Error::other("its wrapper was killed"));
     }
-    Some(Command::new(&command[0]).args(&command[1..]).env_remove(WRAPPER).exec())
+    if std::env::var_os(HANDOVER).is_some()
+        && let Err(error) = process::setsid()
+    {
+        super::cron_hook::log(&format!("a job shares the session of its wrapper: {error}"));
+    }
+    let mut job = Command::new(&command[0]);
+    Some(job.args(&command[1..]).env_remove(WRAPPER).env_remove(HANDOVER).exec())
 }
 
 fn launcher(command: &[OsString]) -> Command {
@@ -80,11 +87,11 @@ pub(super) fn not_started(command: &[OsString], error: &io::Error) -> JobEnd {
     JobEnd { code, signal: None, output }
 }
 
-pub(super) fn run(command: &[OsString]) -> io::Result<JobEnd> {
+pub(super) fn run(command: &[OsString], discarded: Option<Pipe>) -> io::Result<JobEnd> {
     let (sender, events) = mpsc::channel();
     catch_signals(sender.clone())?;
     let mut launcher = launcher(command);
-    let (output, relays) = JobOutput::attach(&mut launcher)?;
+    let (output, relays) = JobOutput::attach(&mut launcher, discarded)?;
     let mut child = launcher.spawn()?;
     // It holds the pipes open.
     drop(launcher);

@@ -3,6 +3,7 @@
 //! The job writes to files and devices itself, and the end of a file is read afterward. Pipes,
 //! sockets and `/dev/null` can't be read back, so that output passes through the wrapper.
 
+use super::taps::Pipe;
 use parking_lot::Mutex;
 use protocol::{text::decode_output, types::job::BODY_BYTES_MAX};
 use rustix::{
@@ -48,10 +49,16 @@ pub(super) struct OutputRelays {
     ended: mpsc::Receiver<()>,
     /// The threads stop when this is closed.
     stop: PipeWriter,
+    /// The shell of the job may open it at any time.
+    tap: Option<PipeWriter>,
 }
 
 impl JobOutput {
-    pub(super) fn attach(command: &mut Command) -> io::Result<(Self, OutputRelays)> {
+    /// The output in `discarded` is only reported.
+    pub(super) fn attach(
+        command: &mut Command,
+        discarded: Option<Pipe>,
+    ) -> io::Result<(Self, OutputRelays)> {
         let out = File::from(io::stdout().as_fd().try_clone_to_owned()?);
         let errors = File::from(io::stderr().as_fd().try_clone_to_owned()?);
         let identity = |file: &File| file.metadata().map(|file| (file.dev(), file.ino()));
@@ -59,7 +66,11 @@ impl JobOutput {
         let is_merged = identity(&out)? == identity(&errors)?;
         let targets = if is_merged { vec![out] } else { vec![out, errors] };
         let ((stopped, stop), (running, ended)) = (io::pipe()?, mpsc::channel::<()>());
-        let (mut output, mut threads) = (Self::default(), Vec::new());
+        let (discarded, tap) = discarded.unzip();
+        let (mut output, mut pairs) = (Self::default(), Vec::new());
+        if let Some(from) = discarded {
+            pairs.push((from, File::options().write(true).open("/dev/null")?));
+        }
         for (place, to) in targets.into_iter().enumerate() {
             let target = to.metadata()?;
             let kind = target.file_type();
@@ -75,15 +86,19 @@ impl JobOutput {
                 if place == 1 || is_merged {
                     command.stderr(writer);
                 }
-                let relay = OutputRelay { from, to, tail: Arc::clone(&output.relayed) };
-                let (stopped, running) = (stopped.try_clone()?, running.clone());
-                threads.push(thread::spawn(move || {
-                    let _running = running;
-                    relay.run(&stopped)
-                }));
+                pairs.push((from, to));
             }
         }
-        Ok((output, OutputRelays { threads, ended, stop }))
+        let mut threads = Vec::new();
+        for (from, to) in pairs {
+            let relay = OutputRelay { from, to, tail: Arc::clone(&output.relayed) };
+            let (stopped, running) = (stopped.try_clone()?, running.clone());
+            threads.push(thread::spawn(move || {
+                let _running = running;
+                relay.run(&stopped)
+            }));
+        }
+        Ok((output, OutputRelays { threads, ended, stop, tap }))
     }
 
     /// Whole lines if possible, because half of a secret could not be masked.
@@ -108,6 +123,7 @@ impl JobOutput {
 impl OutputRelays {
     /// Call it after the job has exited. An error means that output was lost.
     pub(super) fn finish(self) -> io::Result<()> {
+        drop(self.tap);
         while self.ended.recv_timeout(LAST_OUTPUT_WITHIN).is_ok() {}
         drop(self.stop);
         let mut result = Ok(());

@@ -157,6 +157,32 @@ def watch_cron(scene, host):
     return printed
 
 
+@situation(seconds=300, on_request=True)
+def same_with_cron(scene, host):
+    """Cron mails the same for watched jobs as before. A package's job, one of Ansible, and one that cron skips stay unwatched."""
+    put(host, "/usr/sbin/sendmail", "#!/bin/sh", "grep -v -e ^Subject -e ^Date -e ^X-Cron-Env | paste -s >>/run/mails")
+    put(host, "/usr/local/bin/guarded", "#!/bin/sh", "pgrep -cf guarded")
+    host.run("chmod +x /usr/sbin/sendmail /usr/local/bin/guarded")
+    jobs = ["guarded", r"echo \%s 'a\\b' && ls /mnt/tape >/dev/null 2>&1", "cat%one%two", "[ -d / ] && no-such-program"]
+    lines = [f"* * * * * root {job}" for job in jobs]
+    put(host, "/etc/cron.d/shop", "PATH=/usr/local/bin:/bin", *lines, "#Ansible: a", "* * * * * root echo managed")
+    put(host, "/etc/cron.d/old.off", "* * * * * root true")
+    host.run("echo '0 3 * * * root /srv/own' >>/etc/cron.d/e2scrub_all; systemctl enable --now cron")
+    scene.protect()
+
+    def mails():
+        host.run("sleep $((75 - $(date +%-S) % 60)); : >/run/mails")
+        wait_for("the mails", lambda: len(host.run("cat /run/mails").splitlines()) > len(jobs), 90, pause=2)
+        return host.run("sort /run/mails")
+
+    before, printed = mails(), host.run("hearten watch --cron --yes 2>&1")
+    if (after := mails()) != before:
+        raise Harm(f"the mails differ:\n{before}\n{after}")
+    if host.run("cat /etc/cron.d/* | grep -c -e --cron").strip() != str(len(jobs)):
+        raise Harm(f"other jobs are watched: {printed}")
+    return printed
+
+
 @situation(seconds=500, on_request=True)
 def cost_of_risks(scene, host):
     """Measures the processor time of the looks, on a host with at least ten services."""

@@ -113,7 +113,7 @@ impl Look<'_> {
                 let words = it.commands().flat_map(|it| &it.words).map(String::as_str);
                 (it.name.clone(), Vec::from_iter(words.chain([it.working_directory()])).join(" "))
             };
-            let cron = text_of(survey::crontabs());
+            let cron = text_of(survey::crontabs::read_by_cron());
             let at_boot =
                 String::from_iter(cron.split_inclusive('\n').filter(|it| it.contains("@reboot")));
             let others = at_boot + &text_of([PathBuf::from("/etc/rc.local")].into_iter());
