@@ -6,7 +6,7 @@ use crate::{
         internal::{is_for_backend, repair_kind},
         spec::Spec,
     },
-    internal::{RepairClaim, RepairKind, SharedCause, StandingApproval},
+    internal::{LeftDown, RepairClaim, RepairKind, SharedCause, StandingApproval},
     ledger::incident::Incident,
     types::{
         document_key::{DocumentKey, DocumentKind},
@@ -24,7 +24,8 @@ pub fn repair_claim(context: &AgentContext, incident: &Incident) -> Option<Repai
         (RepairKind::Undo, Some(SharedCause::Service(owner))) => (false, owner),
         (RepairKind::Undo, _) => (false, &details.service),
         (RepairKind::Restart, _) => (
-            details.is_left_to_others() && details.left_down.is_none(),
+            // An admin can end a server with its own command.
+            details.is_left_to_others() && details.left_down.is_none_or(|it| it == LeftDown::Exit),
             if is_for_backend(step) { &details.restart_of } else { &details.service },
         ),
     };

@@ -7,7 +7,9 @@ use crate::common::{
     id,
 };
 use protocol::{
-    internal::{CheckDetails, Cure, EarlierOutages, EditId, Server, ServiceStatus, SharedCause},
+    internal::{
+        CheckDetails, Cure, EarlierOutages, EditId, LeftDown, Server, ServiceStatus, SharedCause,
+    },
     ledger::incident::NotificationKind::{self, *},
     record::operator_command::Action,
     types::{format::Format, verdict::Verdict},
@@ -156,7 +158,12 @@ fn standing_approval_is_reported_and_ends_with_its_budget() {
 
 #[test]
 fn standing_approval_covers_no_other_host_service_repair_or_stop() {
-    let changes: [fn(&mut Driver); 4] = [
+    let changes: [fn(&mut Driver); 5] = [
+        |driver| {
+            let details = fail(driver, 2);
+            (details.status, details.left_down) =
+                (Some(ServiceStatus::Stopped), Some(LeftDown::Exit));
+        },
         |driver| _ = fail(driver, 3),
         |driver| fail(driver, 2).restart_of = "db.service".to_owned(),
         |driver| edit(driver, "typo"),

@@ -6,8 +6,8 @@ import time
 from ..play import reboot
 from .idle_services import SERVER, keep_visiting
 from .scene import APPROVAL, happens
-from .situation import FalseAlarm, Missed, Topic
-from .units import CURL, application, nginx, put, wait_until
+from .situation import FalseAlarm, Harm, Missed, Topic
+from .units import CURL, Unit, application, nginx, put, wait_until
 
 situation = Topic()
 
@@ -118,17 +118,19 @@ def deadlock_behind_a_site(scene, host):
 
 
 @situation(seconds=170)
-def approval_during_another_try(scene, host):
-    """A service crashes with a bad edit on its disk. The approval arrives while Hearten repeats the slow start."""
+def failed_start_after_a_change(scene, host):
+    """A service crashes with a bad edit on its disk. Its approved start fails, and is not repeated. The undo is offered instead."""
     put(host, "/etc/ledger/main.conf", "workers: 4")
     application(host, "ledger", "exec sleep infinity",
                 "ExecStartPre=sh -c 'grep -q workers /etc/ledger/main.conf || { sleep 8; echo ERROR in /etc/ledger/main.conf; exit 1; }'")
     scene.protect()
     wait_until(host, "grep -q ledger.service /var/lib/hearten/changes/services.json")
     host.run("sleep 25; sed -i s/workers/wrokers/ /etc/ledger/main.conf; systemctl kill -s KILL ledger")
+    host.run(re.search(APPROVAL, scene.reports(Unit(host, "ledger"), "would then load the change of /etc/ledger/main.conf", APPROVAL))[1])
     if not (asked := happens(lambda: scene.problems(APPROVAL, "--change"))):
         raise Missed(f"no question: {scene.messages()}")
-    wait_until(host, "systemctl show -P ActiveState ledger | grep activating")
+    if happens(lambda: int(host.run("journalctl -u ledger | grep -c 'ERROR in'")) > 1, 45):
+        raise Harm("the failed start was repeated")
     answer = host.attempt(re.search(APPROVAL, asked[0])[1])
     if answer.returncode or not happens(lambda: host.succeeds("systemctl is-active ledger")):
         raise Missed(f"it was not restored: {answer.stdout}")
