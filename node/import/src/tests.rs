@@ -1,7 +1,12 @@
 use crate::{CronOptions, Import, NoteKind, cron, monit, nrpe};
-use protocol::document::{
-    bundle::{Bundle, Source},
-    validate::read_bundle,
+use protocol::{
+    document::{
+        Document,
+        bundle::{Bundle, Source},
+        spec::ServiceName,
+        validate::read_bundle,
+    },
+    service::Launch,
 };
 use std::{fs, path::Path, process::Command};
 
@@ -74,7 +79,7 @@ fn monit_process_gets_a_check_for_each_test_and_a_runbook_for_each_restart() {
         &[
             "name = \"shop\"\nprocess = { pidfile = \"/run/shop.pid\" }\nflapping = false\nevery = \"60s\"",
             "\"start-with\", \"/bin/shop\", \"start\", \"a b\"]\nuser = \"shop\"\ntimeout = \"90s\"",
-            "then /bin/shop stop; wait_for 30 '! runs $pid'; fi\nruns $(grep -sm 1 . /run/shop.pid) || runuser -u shop -- /bin/shop start 'a b'\n",
+            "then ran_1=yes; /bin/shop stop; wait_for 30 '! runs $pid'; fi\nruns $(grep -sm 1 . /run/shop.pid) || runuser -u shop -- /bin/shop start 'a b'\n",
             "http = \"http://localhost:8080/up\"\nstatus = \"100-399\"\nfail_after = 3",
             "children = true, memory_fail = \"1536MiB\"",
             "repeat = { times = 4, within = \"600s\" }",
@@ -86,6 +91,36 @@ fn monit_process_gets_a_check_for_each_test_and_a_runbook_for_each_restart() {
         (import.found, import.translated, notes(&import)),
         (3, 3, [2, 5, 9].map(|line| (line, NoteKind::Approximated)).into())
     );
+}
+
+#[test]
+fn monit_service_of_a_manager_is_bound_to_it_and_any_other_is_known_as_a_launch() {
+    let of = |program: &str, more: &str| {
+        of_monit(&format!("check process shop pidfile /a\nstart program '{program}'\n{more}"))
+    };
+    let bound = of("/bin/systemctl start shop", "");
+    has(&bound, &["service = \"shop.service\"", "\"repair\", \"start\", \"shop.service\"]"]);
+    let bound = of("/bin/docker start shop", "");
+    has(&bound, &["service = \"container:shop\"", "\"repair\", \"start-container\"]"]);
+    let app = "check process app pidfile /b\nstart program '/etc/init.d/app start'\n\
+               stop program '/etc/init.d/app stop'\ndepends on shop";
+    for (program, more, service) in [
+        ("/etc/init.d/shop start", "if failed port 1 then restart", Some("shop")),
+        ("/bin/systemctl start shop", app, Some("shop")),
+        ("/srv/shop start", "", None),
+    ] {
+        let text = of(program, more).documents;
+        assert!(!text.contains("service ="), "{text}");
+        let sources = vec![Source { file: "imported".to_owned(), text: text.clone() }];
+        let read = read_bundle(&Bundle::new([0; 32], 1, sources), &Default::default()).unwrap();
+        let launches = read.values().filter_map(|it| {
+            let Document::Runbook(runbook) = it else { return None };
+            runbook.name.as_str().starts_with("shop").then(|| Launch::of(&runbook.name, runbook))
+        });
+        let mut launches = Vec::from_iter(launches);
+        launches.dedup();
+        assert_eq!(launches, [Some(Launch { service: service.map(ServiceName::unit) })], "{text}");
+    }
 }
 
 #[test]
@@ -269,7 +304,12 @@ fn monit_restart_takes_its_dependents_along_and_waits_for_each_end() {
             .replace('\n', ", ")
     };
     let starts = "db start, app start, web start, ";
-    let (first, second) = (calls(), calls());
+    let first = calls();
+    for name in ["app", "web"] {
+        let start = Command::new("sh").args([&format!("{root}/ctl"), name, "start"]).status();
+        assert!(start.unwrap().success());
+    }
+    let second = calls();
     assert!(
         Command::new("sh")
             .args(["-c", "kill $(cat *.pid)"])
@@ -278,7 +318,7 @@ fn monit_restart_takes_its_dependents_along_and_waits_for_each_end() {
             .unwrap()
             .success()
     );
-    assert_eq!(first, starts, "what doesn't run isn't stopped");
+    assert_eq!(first, "db start, ", "what doesn't run is neither stopped nor started");
     assert_eq!(
         second,
         format!("web stop, web ended, app stop, app ended, db stop, db ended, {starts}")

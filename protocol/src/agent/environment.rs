@@ -5,7 +5,7 @@ use crate::{
     agent::context::AgentContext,
     document::{
         Scope,
-        spec::{CheckSpec, ProbeSpec},
+        spec::{CheckSpec, ProbeSpec, ServiceName},
     },
     ledger::incident::{Attempt, Incident, Subject},
     record::Trigger,
@@ -84,6 +84,9 @@ pub(super) fn for_incident(
             variables.extend(
                 container.socket.clone().map(|socket| (CONTAINER_SOCKET.to_owned(), socket)),
             );
+        } else if let Some(ServiceName::Container(name)) = known.and_then(|it| it.watched_service())
+        {
+            variables.insert(CONTAINER.to_owned(), name);
         }
     }
     if let Some(verdict) = incident.trigger.properties().verdict {

@@ -7,6 +7,7 @@
 //! - `activity` tells a frozen server from a busy one, and `wakeups` finds a daemon without a port that hangs.
 //! - `state` turns the facts into a state.
 //! - `status` combines that state with the result of a probe.
+//! - `launch` tells a stop from a crash if a runbook has its own start program.
 //! - `expectations` says whether people would miss a service.
 //! - `ports`, `roles`, `backlog`, `rejection`, `site`, `landing` and `titles` are parts of the rules of `protocol-watch`.
 //! - `step` is the command with which a recipe asks for a start or a restart. The gate in `protocol-watch` decides.
@@ -16,6 +17,7 @@ mod backlog;
 pub(crate) mod expectations;
 pub(crate) mod history;
 mod landing;
+mod launch;
 pub(crate) mod ports;
 mod rejection;
 mod roles;
@@ -36,6 +38,7 @@ pub use backlog::Backlog;
 pub use expectations::Expectations;
 pub use history::{CrashLoop, DataSpace, Ending, ServiceHistory, ServiceRun};
 pub use landing::Landing;
+pub use launch::{Absence, IMPORTED_SCRIPT, Launch, only_started_by};
 pub use rejection::Rejection;
 pub use roles::{KnownRoles, Origin, RoleFault, RoleMember};
 pub use site::{PageErrors, PageFlaw, SiteAnswer, SiteFinding, SiteHistory};

@@ -144,8 +144,10 @@ fn imported_monit_service_is_started_while_the_only_voter_is_down() -> Result<()
     };
     passes(&mesh)?;
     mesh.hosts[0].kill()?;
-    fs::remove_file(&pidfile)?;
-    until("h2 starts it", || pidfile.exists().then_some(()))?;
+    // A crash leaves the file, with the ID of no process.
+    let crashed = i32::MAX.to_string();
+    fs::write(&pidfile, &crashed)?;
+    until("h2 starts it", || (fs::read_to_string(&pidfile).ok()? != crashed).then_some(()))?;
     passes(&mesh)?;
     mesh.hosts[0].start()?;
     mesh.incident(0, "the start is logged", |one| {

@@ -12,6 +12,8 @@ use protocol::{
     agent::{Input, Observation, output::Variables},
     document::spec::{CheckSpec, ProbeSpec},
     internal::{CheckDetails, NewInput},
+    record::Trigger,
+    service::Launch,
     types::{id::Name, verdict::Verdict},
 };
 use std::time::Duration;
@@ -95,13 +97,27 @@ pub(crate) async fn judge(daemon: &Daemon, check: &CheckSpec, mut variables: Var
     if let Err(why) = add_secrets(&daemon.host.secrets, check, &mut variables) {
         return (CheckRun::new(Verdict::Unknown, why), None).into();
     }
-    checks::run_with_details(
+    let mut judged = checks::run_with_details(
         check,
         &Environment::from(variables),
         &daemon.tools(),
         Some(&daemon.host.secrets),
     )
-    .await
+    .await;
+    if check.watched_service().is_none()
+        && let Some(launch) = launch_for(daemon, &check.name)
+    {
+        Box::pin(checks::consider_stop(&daemon.host.facts, check, &launch, &mut judged)).await;
+    }
+    judged
+}
+
+/// `Some` if a failure of this check makes this host start a service with a program of the user.
+pub(crate) fn launch_for(daemon: &Daemon, check: &Name) -> Option<Launch> {
+    let (agent, (since, summary)) = (daemon.agent(), Default::default());
+    let failure = Trigger::Check { check: check.clone(), verdict: Verdict::Fail, since, summary };
+    let (documents, labels) = (agent.ledger().documents_for(daemon.me), agent.context().labels());
+    Launch::of(check, documents.runbook_for(&failure, &labels)?)
 }
 
 fn add_secrets(

@@ -1,9 +1,15 @@
 //! Hands the commands of steps to [supervisors](node_host::steps), and collects their reports, also
 //! after a restart of the agent.
 
-use crate::context::Daemon;
-use node_host::steps::{files::AttemptFiles, supervisor::StepOrder};
-use protocol::{record::attempt_report::AttemptReport, types::outcome::Outcome};
+use crate::{checks::check_runner::launch_for, context::Daemon};
+use node_host::{
+    checks::RunningLaunch,
+    steps::{files::AttemptFiles, supervisor::StepOrder},
+};
+use protocol::{
+    record::attempt_report::AttemptReport,
+    types::{id::Name, outcome::Outcome},
+};
 use std::{sync::Arc, time::Duration};
 
 /// Starting a process blocks the agent's thread, so the report of the crash goes first.
@@ -26,6 +32,9 @@ pub(crate) async fn run(daemon: &Daemon, mut order: StepOrder) -> Option<Attempt
     remove_files(daemon, |files| {
         !files.is_locked() && !daemon.agent().owes_report(files.incident, files.attempt)
     });
+    let check = order.variables.get("HEARTEN_CHECK").and_then(|it| Name::parse(it).ok());
+    let check = check.filter(|it| launch_for(daemon, it).is_some());
+    let _launch = check.map(|it| RunningLaunch::begin(&daemon.host.facts, it));
     let supervisor = match daemon.host.spare_supervisor.start(&mut order).await {
         Ok(supervisor) => supervisor,
         Err(error) => {

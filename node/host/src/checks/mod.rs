@@ -10,6 +10,7 @@
 //! - `items` lists what a pattern covers, and `bindings` what `each` means on this host.
 //! - `bound_probe` asks a unit on its current address. `service` adds its state to a result.
 //! - `resting` leaves out a request that would start a service.
+//! - `launched` finds the stop of a service that a runbook would start with a program of the user.
 //! - `masking` removes secrets from the results, and `watched` gives them to the watcher.
 //! - `tools` gives checks access to the agent's own state (`Own`), for example for `mesh` checks.
 //! - [`crate::plugins`] runs plugins.
@@ -32,6 +33,7 @@ mod http_json;
 mod http_redirects;
 pub(crate) mod icmp;
 mod items;
+mod launched;
 mod listener;
 mod log;
 mod log_copies;
@@ -57,6 +59,7 @@ pub mod tools;
 pub(crate) mod watched;
 pub(crate) mod work;
 
+pub use launched::{RunningLaunch, consider_stop};
 pub use result::CheckRun;
 #[doc(hidden)]
 pub use site::forget_page_errors;
@@ -190,6 +193,9 @@ async fn judge(check: &CheckSpec, environment: &Environment, tools: &Tools, mask
             return Box::pin(program::probe(facts, check, &spec.name, environment)).await;
         } else if let (ProbeSpec::Work(_), Some(service)) = (&check.probe, &watched) {
             return Box::pin(work::probe(facts, check, service, environment)).await;
+        }
+        if let (ProbeSpec::Process(_), Some(service)) = (&check.probe, &watched) {
+            Box::pin(launched::record_if_running(facts, service)).await?;
         }
         let Some(name) = bound_probe::unit_of(check) else {
             let probed = Box::pin(probe(check, environment, tools, mask)).await;

@@ -16,7 +16,7 @@ use crate::{
 use conditions::{Condition, Subject};
 use dependencies::Dependencies;
 use programs::{Action, Programs};
-use protocol::types::id::Labels;
+use protocol::{document::spec::ServiceName, types::id::Labels};
 use services::{Service, Test, restart_limit};
 use std::{collections::BTreeMap, io, path::Path};
 use toml_edit::Value;
@@ -71,13 +71,16 @@ pub fn monit(path: &Path, labels: &Labels) -> io::Result<Import> {
             }
             Vec::new()
         });
-        let dependents = dependents
+        let dependents: Vec<_> = dependents
             .into_iter()
             .map(|name| &programs[name])
             .filter(|it| it.can_start())
             .collect();
         let every = all.cycle_seconds.saturating_mul(service.every_cycles);
+        // The script of another service stops it too, and its manager would take that for the stop of a person.
+        let is_alone = dependents.is_empty() && depends_on.is_empty();
         let mut writer = Writer {
+            managed: programs[&name].managed_service().filter(|_| is_alone),
             programs: &programs[&name],
             dependents,
             subject,
@@ -127,6 +130,8 @@ struct Writer<'a> {
     every: i64,
     depends_on: Vec<String>,
     programs: &'a Programs,
+    /// The check of its process then follows this service, and `hearten repair` starts it.
+    managed: Option<ServiceName>,
     /// The services that are restarted with this one.
     dependents: Vec<&'a Programs>,
     repeat: Option<Value>,
@@ -276,6 +281,8 @@ impl Writer<'_> {
     fn step(&self, action: Action, is_missing: bool) -> Option<Keys> {
         if !is_missing || !matches!(self.subject, Subject::Process(..)) {
             return self.programs.step(action, &self.dependents);
+        } else if let Some(service) = &self.managed {
+            return self.programs.repair(service);
         }
         self.programs
             .step(Action::Revive, if action == Action::Start { &[] } else { &self.dependents })
@@ -296,6 +303,11 @@ impl Writer<'_> {
             is_repair && condition.topic.is_empty() && matches!(self.subject, Subject::Process(..));
         let retries = is_start && self.repeat.is_none();
         let mut keys = condition.keys.clone();
+        let managed = self.managed.as_ref().filter(|_| is_start).map(|service| match service {
+            ServiceName::Unit(name) => name.clone(),
+            ServiceName::Container(name) => format!("container:{name}"),
+        });
+        keys.extend(managed.as_deref().map(|it| ("service", it.into())));
         // Monit starts a process however often it ends.
         keys.extend(is_start.then(|| ("flapping", false.into())));
         keys.extend((self.every != 30).then(|| ("every", format!("{}s", self.every).into())));
@@ -333,6 +345,12 @@ impl Writer<'_> {
             } else {
                 "if its program doesn't help, Hearten notifies you, and doesn't repeat it in each cycle"
             };
+            out.note(at, NoteKind::Approximated, text);
+        }
+        if let Some(service) = managed {
+            let text = format!(
+                "Hearten starts {service} after a crash, so its manager must start it at boot"
+            );
             out.note(at, NoteKind::Approximated, text);
         }
         self.written.push(content);

@@ -1,7 +1,8 @@
 //! Builds the steps for Monit's `start` and `restart`.
 //!
 //! Monit stops the services that depend on one before it restarts it, and starts them afterward. It stops only a
-//! process that runs, and waits for its end.
+//! process that runs, and waits for its end. A dependent process that didn't run may have been stopped on purpose, so
+//! it is left to its own check.
 
 use super::{
     conditions::{Subject, arguments},
@@ -10,14 +11,22 @@ use super::{
     words::Words,
 };
 use crate::output::{Keys, NoteKind, Output};
-use protocol::{document::careful_steps::START_WITH, types::time::parse_span};
+use protocol::{
+    document::{
+        careful_steps::{REPAIR, START_WITH},
+        spec::ServiceName,
+    },
+    service::{IMPORTED_SCRIPT, only_started_by},
+    types::time::parse_span,
+};
 use std::collections::BTreeSet;
 use toml_edit::Value;
 
 /// Monit's own time limit for a program.
 const USUAL_SECONDS: u64 = 30;
 
-const FUNCTIONS: &str = r#"runs() { grep -qs '^State:.[^Z]' "/proc/${1:-none}/status"; }
+/// The rest of the first function, after [`IMPORTED_SCRIPT`], and a second one.
+const FUNCTIONS: &str = r#"{ grep -qs '^State:.[^Z]' "/proc/${1:-none}/status"; }
 wait_for() { for _ in $(seq "$1"); do eval "$2" && return; sleep 1; done; echo "still false: $2"; exit 1; }"#;
 
 #[derive(Debug, Clone)]
@@ -48,6 +57,8 @@ pub(super) enum Action {
 /// A program in a script, and the service that it belongs to.
 enum Call<'a> {
     Start(&'a Programs, &'a Program),
+    /// The start of a dependent service, if the script has stopped it.
+    Resume(&'a Programs, &'a Program),
     Stop(&'a Programs, &'a Program),
     Restart(&'a Programs, &'a Program),
 }
@@ -131,6 +142,24 @@ impl Programs {
         self.start.is_some()
     }
 
+    /// The unit or container whose manager can do all that these programs do for a process that has ended.
+    pub(super) fn managed_service(&self) -> Option<ServiceName> {
+        let start = self.start.as_ref().filter(|it| {
+            self.pid.is_some() && self.restart.is_none() && it.user.is_none() && it.group.is_none()
+        })?;
+        only_started_by(&Vec::from_iter(start.words.iter().map(String::as_str)))
+    }
+
+    /// The step that starts a [managed service](Self::managed_service) after a crash.
+    pub(super) fn repair(&self, service: &ServiceName) -> Option<Keys> {
+        let words = match service {
+            ServiceName::Unit(name) => vec!["start", name],
+            ServiceName::Container(_) => vec!["start-container"],
+        };
+        let run = Value::from_iter(REPAIR.into_iter().chain(words));
+        Some([vec![("name", "start".into())], self.start.as_ref()?.keys(run)].concat())
+    }
+
     /// `dependents` are in the order of their starts. `None` if the service has no program for this action.
     pub(super) fn step(&self, action: Action, dependents: &[&Self]) -> Option<Keys> {
         let mut calls = Vec::new();
@@ -152,7 +181,7 @@ impl Programs {
         }
         if action != Action::Start {
             calls.extend(
-                dependents.iter().filter_map(|one| Some(Call::Start(one, one.start.as_ref()?))),
+                dependents.iter().filter_map(|one| Some(Call::Resume(one, one.start.as_ref()?))),
             );
         }
         let (program, script) = match calls[..] {
@@ -177,14 +206,15 @@ impl Programs {
 
 /// The shell that makes these calls, and its script.
 fn script(calls: &[Call<'_>]) -> (Program, Option<String>) {
-    let programs = Vec::from_iter(
-        calls.iter().map(|(Call::Start(_, it) | Call::Stop(_, it) | Call::Restart(_, it))| *it),
-    );
+    let programs = Vec::from_iter(calls.iter().map(
+        |(Call::Start(_, it) | Call::Resume(_, it) | Call::Stop(_, it) | Call::Restart(_, it))| *it,
+    ));
     let accounts =
         BTreeSet::from_iter(programs.iter().map(|it| (it.user.clone(), it.group.clone())));
     let is_mixed = accounts.len() > 1;
     let lines = (1..).zip(calls).map(|(number, call)| {
         let (Call::Start(service, program)
+        | Call::Resume(service, program)
         | Call::Stop(service, program)
         | Call::Restart(service, program)) = call;
         let (line, seconds) = (program.line(is_mixed), program.seconds());
@@ -194,15 +224,21 @@ fn script(calls: &[Call<'_>]) -> (Program, Option<String>) {
         let wait = if number < calls.len() { wait.as_str() } else { "" };
         match call {
             Call::Stop(..) => format!(
-                "pid=$({pid}); if runs $pid; then {line}; wait_for {seconds} '! runs $pid'; fi"
+                "pid=$({pid}); if runs $pid; then ran_{number}=yes; {line}; wait_for {seconds} '! runs $pid'; fi"
             ),
+            Call::Resume(..) => {
+                let is_stop = |it: &Call<'_>| matches!(it, Call::Stop(own, _) if std::ptr::eq(*own, *service));
+                calls.iter().position(is_stop).map_or(":".to_owned(), |at| {
+                    format!("if [ \"$ran_{}\" ]; then runs $({pid}) || {line}{wait}; fi", at + 1)
+                })
+            }
             Call::Start(..) => format!("runs $({pid}) || {line}{wait}"),
             Call::Restart(..) => format!("{line}{wait}"),
         }
     });
     // A script on the command line would make a stop by pattern end this shell too.
     let text = format!(
-        "exec /bin/sh <<'END'\n{FUNCTIONS}\n{{\n{}\n}} </dev/null\nEND\n",
+        "{IMPORTED_SCRIPT}{FUNCTIONS}\n{{\n{}\n}} </dev/null\nEND\n",
         Vec::from_iter(lines).join("\n")
     );
     let (user, group) = accounts.into_iter().next().filter(|_| !is_mixed).unwrap_or_default();

@@ -5,7 +5,7 @@ import time
 from .. import monit
 from .scene import happens
 from .situation import FalseAlarm, Harm, Missed, Topic
-from .units import nginx, put, wait_until
+from .units import application, nginx, put, wait_until
 
 situation = Topic()
 
@@ -62,6 +62,41 @@ def imported_monit_file_acts_like_monit(scene, host, twin):
             raise Harm(f"after `{fault}`: {ours}, but Monit: {theirs}")
         seen.append(ours)
     return f"{seen}"
+
+
+@situation(seconds=200)
+def imported_monit_file_holds_a_stop(scene, host):
+    """A stop holds with a unit, a script that hides one, or only a pid file. A crash is repaired, also that of a database with a stopped client."""
+    put(host, "/srv/daemon", DAEMON)
+    put(host, "/srv/ctl", CONTROL)
+    put(host, "/srv/up", "systemctl start $1")
+    starts = {"bound": "/usr/bin/systemctl start bound", "sysv": "/usr/sbin/service sysv start", "hidden": "/bin/sh /srv/up hidden"}
+    for name in starts:
+        application(host, name, f"echo $$ >/run/{name}.pid; exec sleep infinity", f"PIDFile=/run/{name}.pid")
+    put(host, "/srv/monitrc", *MONITRC[:3],
+        *(f'check process {name} pidfile /run/{name}.pid start program "{start}"' for name, start in starts.items()))
+    host.run("for name in db app; do systemd-run -q --scope sh /srv/ctl $name start; done")
+    scene.protect(host.run("hearten import monit /srv/monitrc 2>/dev/null"))
+
+    def running():
+        return {name for name in [*starts, "db", "app"] if host.succeeds(f"kill -0 $(cat /run/{name}.pid)")}
+
+    def crash(*names):
+        before = running()
+        host.run("; ".join(f"kill -9 $(cat /run/{name}.pid)" for name in names) + "; sleep 1")
+        if not happens(lambda: running() >= before):
+            raise Missed(f"only {running()} run after the crash of {names}: {scene.messages()}")
+        scene.wait_for_checks()
+        time.sleep(12)
+
+    crash(*starts, "app")
+    host.run(f"systemctl stop {' '.join(starts)}; sh /srv/ctl app stop; sleep 8; systemctl restart hearten")
+    if happens(lambda: running() != {"db"}, 40):
+        raise Harm(f"after the stops, {running()} run")
+    host.run("kill -9 $(cat /run/db.pid); sleep 1")
+    if not happens(running) or happens(lambda: running() != {"db"}, 20):
+        raise Harm(f"after the crash of db, {running()} run")
+    scene.has_been_quiet()
 
 
 # The script of a package ends the server, and starts it again later.
