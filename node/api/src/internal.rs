@@ -18,6 +18,7 @@ use node_host::{
         Diagnosis,
         comparison::{Digests, LineDigest},
     },
+    checks::tools::SocketState,
     internal::ServiceDescription,
     survey::Survey,
 };
@@ -62,6 +63,17 @@ pub enum NewRequest {
     Describe(DescribeRequest),
     /// Asks for the last lines that a service has logged.
     ReadLog(ReadLogRequest),
+    /// Asks whether the request of a check would start a stopped service.
+    Socket(SocketRequest),
+}
+
+numbered! {
+    pub struct SocketRequest {
+        /// As the check names it. A web server chooses its site by that.
+        1 => host: String, since since::SERVICES;
+        2 => port: u16, since since::SERVICES;
+        3 => is_http: bool, since since::SERVICES;
+    }
 }
 
 numbered! {
@@ -183,6 +195,7 @@ pub enum NewResponse {
     Turn(Turn),
     Describe(Box<ServiceDescription>),
     ReadLog(ReadLogResponse),
+    Socket(SocketState),
 }
 
 /// The answer to a change of a pause on the control socket.
@@ -210,7 +223,8 @@ pub fn check_format(request: &AnyRequest, format: Format) -> Result<(), Refusal>
             | NewRequest::Compare(_)
             | NewRequest::TakeTurn(_)
             | NewRequest::Describe(_)
-            | NewRequest::ReadLog(_),
+            | NewRequest::ReadLog(_)
+            | NewRequest::Socket(_),
         ) => Ok(()),
     }
 }

@@ -357,6 +357,7 @@ fn agent_accepts_only_the_hosts_in_the_table() -> Result<()> {
                     NewRequest::TakeTurn(Default::default()),
                     NewRequest::Describe(Default::default()),
                     NewRequest::ReadLog(Default::default()),
+                    NewRequest::Socket(Default::default()),
                 ];
                 let new = new.into_iter().map(AnyRequest::New).find(|one| one.call() == *call);
                 let request = new.or_else(|| variant::<Ask>(call.name).ok().map(AnyRequest::from));

@@ -65,6 +65,7 @@ impl Listed for AnyRequest {
             Self::New(NewRequest::TakeTurn(_)) => ("TakeTurn", Member),
             Self::New(NewRequest::Describe(_)) => ("Describe", Member),
             Self::New(NewRequest::ReadLog(_)) => ("ReadLog", Member),
+            Self::New(NewRequest::Socket(_)) => ("Socket", Member),
         };
         Call { interface: Interface::Peer, name, who }
     }
@@ -111,7 +112,7 @@ calls! {
         }
     ]
     NewPeer {
-        Member => Connect Survey Diagnose Inviting Compare TakeTurn Describe ReadLog,
+        Member => Connect Survey Diagnose Inviting Compare TakeTurn Describe ReadLog Socket,
         Voter => Deliver,
     }
     Remote {

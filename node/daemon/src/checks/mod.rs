@@ -12,5 +12,6 @@ pub(crate) mod discovery;
 pub(crate) mod host_facts;
 pub(crate) mod manual_checks;
 pub(crate) mod neighbors;
+pub(crate) mod remote_sockets;
 pub(crate) mod service_pages;
 pub(crate) mod surveys;

@@ -17,7 +17,7 @@ use crate::{
 };
 use futures::future::BoxFuture;
 use node_api::{
-    internal::{AnyRequest, AnyResponse, NewRequest, NewResponse, ReadLogResponse},
+    internal::{AnyRequest, AnyResponse, NewRequest, NewResponse, ReadLogResponse, SocketRequest},
     peer_messages::{PeerRequest, PeerResponse},
 };
 use node_net::JoinBinding;
@@ -81,6 +81,12 @@ pub(crate) fn answer_ask(
                 let logs = Box::pin(service_pages::hand_out_log(daemon, from, &signed)).await;
                 let logs = logs.map_err(|failure| failure.message)?;
                 Envelope::New(NewResponse::ReadLog(ReadLogResponse { logs }))
+            }
+            Envelope::New(NewRequest::Socket(SocketRequest { host, port, is_http })) => {
+                crate::steps::local_pause::tell_checks(daemon);
+                let state =
+                    node_host::checks::socket_state(&daemon.host.facts, host, port, is_http);
+                Envelope::New(NewResponse::Socket(Box::pin(state).await?))
             }
             Envelope::New(NewRequest::Survey(request)) => {
                 Envelope::New(NewResponse::Survey(Box::pin(surveys::own(daemon, &request)).await?))

@@ -4,7 +4,7 @@ use crate::context::Daemon;
 use async_trait::async_trait;
 use node_api::peer_messages::{PeerRequest, PeerResponse};
 use node_disk::{blocking::run_blocking, durable_file};
-use node_host::checks::tools::Own;
+use node_host::checks::tools::{Own, SocketState};
 use node_net::StreamKind;
 use protocol::{
     codec,
@@ -47,6 +47,15 @@ impl Own for SelfChecks {
         preferred: Option<&str>,
     ) -> Option<(String, bool)> {
         crate::checks::neighbors::reach(&*self.0.upgrade()?, port, preferred).await
+    }
+
+    async fn socket_on_other_host(
+        &self,
+        host: &str,
+        port: u16,
+        is_http: bool,
+    ) -> Option<SocketState> {
+        crate::checks::remote_sockets::ask(&*self.0.upgrade()?, host, port, is_http).await
     }
 
     async fn measure(&self, probe: MeshProbe) -> Measured {

@@ -9,7 +9,7 @@
 //! - `work` watches the processes and visitors of a running service. `program` also asks its manager.
 //! - `items` lists what a pattern covers, and `bindings` what `each` means on this host.
 //! - `bound_probe` asks a unit on its current address. `service` adds its state to a result.
-//! - `resting` leaves out a request that would start a service.
+//! - `resting` leaves out a request that would start a service, and `remote_rest` does so for other hosts.
 //! - `launched` finds the stop of a service that a runbook would start with a program of the user.
 //! - `masking` removes secrets from the results, and `watched` gives them to the watcher.
 //! - `tools` gives checks access to the agent's own state (`Own`), for example for `mesh` checks.
@@ -43,6 +43,7 @@ mod masking;
 mod missing_container;
 pub(crate) mod processes;
 mod program;
+mod remote_rest;
 mod resting;
 pub(crate) mod result;
 mod service;
@@ -60,6 +61,7 @@ pub(crate) mod watched;
 pub(crate) mod work;
 
 pub use launched::{RunningLaunch, consider_stop};
+pub use remote_rest::socket_state;
 pub use result::CheckRun;
 #[doc(hidden)]
 pub use site::forget_page_errors;
@@ -143,7 +145,7 @@ pub async fn run_with_details(
         }
     };
     let Judged { mut run, mut observation, mut details, first_seen, awaits_restart } =
-        Box::pin(resting::unless_it_starts(facts, check, judged)).await;
+        Box::pin(resting::unless_it_starts(tools, check, judged)).await;
     if may_quote {
         masking::mask_and_cut(&mut run, &mask);
     }

@@ -4,11 +4,13 @@
 
 use super::{
     bound_probe::{self, BoundRun},
+    remote_rest,
     result::CheckRun,
     service::{self, Judged},
+    tools::Tools,
 };
 use crate::{
-    managers::systemd::activation::{self, Target},
+    managers::systemd::activation::{self, Activator, Target},
     managers::{engines, systemd::ActiveState},
     service_watch::targets,
     sites::{self, Site},
@@ -27,11 +29,11 @@ struct LatestResult(Option<Judged>);
 
 /// Returns the result of `run`, unless its request could start a service.
 pub(super) async fn unless_it_starts(
-    facts: &Facts,
+    tools: &Tools,
     check: &CheckSpec,
     run: impl Future<Output = Judged>,
 ) -> Judged {
-    let has_engine = uses_engine(check);
+    let (facts, has_engine) = (&tools.facts, uses_engine(check));
     let (services, targets) = activated_by(facts, check).await;
     if services.is_empty() && targets.is_empty() && has_engine.is_none() {
         return run.await;
@@ -40,7 +42,10 @@ pub(super) async fn unless_it_starts(
         Some(socket) if engines::must_rest(facts, socket).await => {
             Some(Rest::Waits("during the pause".to_owned()))
         }
-        Some(_) | None => rest(facts, check, &services, &targets).await,
+        Some(_) | None => match rest(facts, check, &services, &targets).await {
+            None => remote_rest::rest(tools, check, &targets).await,
+            found => found,
+        },
     };
     let latest = || facts.run_memory().lock::<LatestResult>(check);
     let judged = match rests {
@@ -52,7 +57,7 @@ pub(super) async fn unless_it_starts(
     judged
 }
 
-enum Rest {
+pub(super) enum Rest {
     /// The latest result stays. The text says when.
     Waits(String),
     Judged(Box<Judged>),
@@ -129,19 +134,33 @@ fn uses_engine(check: &CheckSpec) -> Option<Option<&str>> {
     has_container.then_some(None)
 }
 
-/// The services that the check could start, and the Unix sockets that it reaches.
+/// The services that the check could start, and the sockets that it reaches.
 async fn activated_by(facts: &Facts, check: &CheckSpec) -> (BTreeSet<String>, Vec<Target>) {
     let sends = matches!(check.probe, ProbeSpec::Http(_) | ProbeSpec::Tcp(_) | ProbeSpec::Site(_))
         || (matches!(check.probe, ProbeSpec::Command(_) | ProbeSpec::Plugin(_))
             && bound_probe::unit_of(check).is_some());
-    if !sends || check.items().is_some() || !facts.places().systemd.exists() {
+    if !sends || check.items().is_some() {
         return Default::default();
+    } else if !facts.places().systemd.exists() {
+        return (BTreeSet::new(), Vec::from_iter(target_of(check)));
     }
     let all = activation::activators(facts.systemd()).await;
-    let (own, mut targets, mut services) =
-        (bound_probe::unit_of(check), targets_of(facts, check).await, BTreeSet::new());
-    for activator in &all {
-        let mut is_reached = own.as_ref() == Some(&activator.service);
+    let targets = targets_of(facts, check).await;
+    let mut services = reached(facts, &all, &targets).await;
+    services
+        .extend(bound_probe::unit_of(check).filter(|own| all.iter().any(|it| it.service == *own)));
+    (services, targets)
+}
+
+/// The services of this host that a request to these targets would start.
+pub(super) async fn reached(
+    facts: &Facts,
+    all: &[Activator],
+    targets: &[Target],
+) -> BTreeSet<String> {
+    let mut services = BTreeSet::new();
+    for activator in all {
+        let mut is_reached = false;
         for target in
             targets.iter().filter(|target| activator.targets.iter().any(|it| it.resembles(target)))
         {
@@ -149,35 +168,41 @@ async fn activated_by(facts: &Facts, check: &CheckSpec) -> (BTreeSet<String>, Ve
         }
         services.extend(is_reached.then(|| activator.service.clone()));
     }
-    targets.retain(|target| matches!(target, Target::Unix(_)));
-    (services, targets)
+    services
+}
+
+fn target_of(check: &CheckSpec) -> Option<Target> {
+    Target::parse(&targets::address(&check.probe)?)
 }
 
 /// Where the request goes, also by way of a local web server.
 async fn targets_of(facts: &Facts, check: &CheckSpec) -> Vec<Target> {
-    let own = targets::address(&check.probe).and_then(|address| Target::parse(&address));
-    if !matches!(check.probe, ProbeSpec::Http(_) | ProbeSpec::Site(_)) {
-        return Vec::from_iter(own);
+    let mut all = Vec::from_iter(target_of(check));
+    if let ProbeSpec::Site(spec) = &check.probe {
+        let found = sites::all(facts).await;
+        let sites = found.as_ref().iter().flat_map(|found| &found.sites);
+        all.extend(
+            sites.filter(|it| it.url == spec.name).flat_map(|it| it.backends.iter().cloned()),
+        );
+    } else if let (ProbeSpec::Http(_), Some(own)) = (&check.probe, all.first()) {
+        let backends = backends_at(facts, own).await;
+        if !backends.is_empty() && is_local(facts, own).await {
+            all.extend(backends);
+        }
     }
+    all
+}
+
+/// The backends of the site that a web server of this host has for this name and port.
+pub(super) async fn backends_at(facts: &Facts, target: &Target) -> Vec<Target> {
+    let Target::Tcp { host, port } = target else { return Vec::new() };
     let found = sites::all(facts).await;
     let all = found.as_ref().iter().flat_map(|found| &found.sites);
-    let asked: Vec<&Site> = if let ProbeSpec::Site(spec) = &check.probe {
-        all.filter(|site| site.url == spec.name).collect()
-    } else if let Some(target @ Target::Tcp { host, port }) = &own {
-        let on_port = Vec::from_iter(all.filter(|site| site.address.port() == *port));
-        let named = on_port.iter().copied().find(|site| site.name.as_ref() == Some(host));
-        // A server has a default site for all other names.
-        let site = named.or_else(|| on_port.iter().copied().min_by_key(|site| site.name.is_some()));
-        if site.is_some() && is_local(facts, target).await {
-            Vec::from_iter(site)
-        } else {
-            Vec::new()
-        }
-    } else {
-        Vec::new()
-    };
-    let backends = Vec::from_iter(asked.into_iter().flat_map(|site| site.backends.iter().cloned()));
-    own.into_iter().chain(backends).collect()
+    let on_port: Vec<&Site> = all.filter(|site| site.address.port() == *port).collect();
+    let named = on_port.iter().copied().find(|site| site.name.as_ref() == Some(host));
+    // A server has a default site for all other names.
+    let site = named.or_else(|| on_port.iter().copied().min_by_key(|site| site.name.is_some()));
+    site.into_iter().flat_map(|site| site.backends.iter().cloned()).collect()
 }
 
 async fn is_local(facts: &Facts, target: &Target) -> bool {

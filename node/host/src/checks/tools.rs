@@ -6,6 +6,7 @@ use protocol::{
     document::{AlertProbe, Measured, MeshProbe},
     types::{id::Labels, verdict::Verdict},
 };
+use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 #[derive(Debug, Clone)]
@@ -36,6 +37,27 @@ pub trait Own: std::fmt::Debug + Send + Sync {
     ) -> Option<(String, bool)> {
         None
     }
+
+    /// Asks the host with this name or address what a request to this port would start. `None` without an answer.
+    async fn socket_on_other_host(
+        &self,
+        _host: &str,
+        _port: u16,
+        _is_http: bool,
+    ) -> Option<SocketState> {
+        None
+    }
+}
+
+/// Whether a request would start a service through its socket unit. Sent between hosts: add variants only at the end.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SocketState {
+    NoSocketUnit,
+    Open,
+    /// With the name of the service.
+    Stopped(String),
+    /// It may be stopped at any moment. The text says when, such as "during the pause".
+    Changing(String),
 }
 
 /// Describes the host to a plugin.

@@ -75,6 +75,31 @@ def stopped_service_behind_a_socket(scene, host):
         raise Missed("the checks have not resumed")
 
 
+@situation(hosts=["web-1", "web-2"], seconds=140)
+def stopped_service_is_not_started_from_another_host(scene, host, other):
+    """Checks of another host start a service that has never run, but not one that was stopped."""
+    app = server(host)
+    put(host, "/etc/systemd/system/app.socket", "[Socket]", "ListenStream=8300")
+    host.run("systemctl daemon-reload; systemctl start app.socket")
+    behind_nginx(host, "127.0.0.1:8300")
+    both = f'every = "2s", where = {{ host = "{other.name}" }}'
+    scene.protect(f"""check = [{{ name = "port", tcp = "{host.address}:8300", {both} }},
+        {{ name = "front", http = "http://{host.address}/", {both} }}, {{ name = "own", command = "true" }}]""")
+    if not happens(lambda: requests(host) > 2, 60):
+        raise Missed("a service that starts on demand is not asked")
+    # A request that is under way during the stop would start it again.
+    host.run("hearten pause; sleep 2")
+    app.stop()
+    host.run("hearten unpause")
+    scene.ignores(app, 20)
+    if (shown := other.run("hearten check run port; hearten check run front")).count(f"app.service on {host.name} is stopped") < 2:
+        raise Missed(f"the checks don't say why they are not run: {shown}")
+    before = requests(host)
+    host.run("systemctl start app")
+    if not happens(lambda: requests(host) > before + 3, 60):
+        raise Missed("the checks have not resumed")
+
+
 @situation()
 def pause_stops_requests_to_a_socket(scene, host):
     """The application still runs during a pause, but could be stopped at any moment."""
