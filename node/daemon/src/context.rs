@@ -119,6 +119,9 @@ pub(crate) struct HostParts {
     pub(crate) spare_supervisor: Arc<SpareSupervisor>,
     /// Steps share it, and `hearten undo` needs it alone.
     pub(crate) turn_to_act: tokio::sync::RwLock<()>,
+    /// Each undo holds it from its first look to its result, and takes it before `turn_to_act`.
+    /// Otherwise, one would take the restart of another for its own harm.
+    pub(crate) turn_to_undo: tokio::sync::Mutex<()>,
 }
 
 /// What the checks of this host share between their runs.

@@ -7,6 +7,10 @@ use node_host::{
     internal::{LocalUndo, UndoRequest, plan_local_undo, record_now},
     steps::files::AttemptFiles,
 };
+use std::time::Duration;
+
+/// As long as the step of a recipe waits.
+const TURN_WITHIN: Duration = Duration::from_secs(300);
 
 pub(crate) async fn plan(daemon: &Daemon, request: UndoRequest) -> Result<LocalUndo, Failure> {
     let planned = plan_local_undo(&daemon.host.changes, &daemon.host.facts, request).await;
@@ -24,6 +28,9 @@ pub(crate) async fn run(
 ) -> Result<String, Failure> {
     let conflict = |why: &str| Failure::new(Exit::Conflict, format!("nothing was changed: {why}"));
     let busy = || conflict("a step or another undo runs on this host; try again when it has ended");
+    let _own_turn = tokio::time::timeout(TURN_WITHIN, daemon.host.turn_to_undo.lock())
+        .await
+        .map_err(|_late| busy())?;
     let _turn = daemon.host.turn_to_act.try_write().map_err(|_taken| busy())?;
     // The steps of an earlier agent go on without it.
     let steps = AttemptFiles::list(&daemon.data).map_err(|error| conflict(&error.to_string()))?;

@@ -16,11 +16,17 @@ use protocol::{
     types::verdict::Verdict,
 };
 use protocol_watch::internal::{Decision, Harm, Proof, Recovery};
-use std::time::{Duration, SystemTime};
+use std::{
+    collections::BTreeSet,
+    time::{Duration, SystemTime},
+};
 use tokio::time::{Instant, sleep};
 
 pub(super) const CHECK_EVERY: Duration = Duration::from_secs(2);
 const CHECKS_AT_ONCE: usize = 8;
+
+/// The results of a check show its cure within this time.
+const CURE_SHOWS_WITHIN: Duration = Duration::from_secs(120);
 
 /// The output of a step names so many paths.
 const NAMED_MAX: usize = 12;
@@ -51,7 +57,8 @@ impl Restoration<'_> {
     pub(super) async fn run(self, name: String) -> Result<String, StepError> {
         let changes = &self.daemon.host.changes;
         self.obey_contract().await?;
-        let others = passing_checks(self.daemon, self.check.map(|it| &it.0));
+        let own = self.check.map(|it| &it.0);
+        let others = passing_checks(self.daemon, own).await;
         let kept = keep_versions_as(changes, name, &self.undo).await;
         let kept = kept.map_err(|why| {
             StepError::declined(format!("the present files can't be saved: {why}"))
@@ -59,7 +66,11 @@ impl Restoration<'_> {
         let kept = format!("Both versions are in {}", kept.display());
         let (edited_at, mut restored) = (changes.edited_at(&self.undo).await, Vec::new());
         let why = match self.restore(&mut restored, edited_at, &others).await {
-            Ok(done) => return Ok(format!("restored {}{done}. {kept}", paths_of(&restored))),
+            Ok(done) => {
+                let cured = own.map(|it| (it.name.clone(), std::time::Instant::now()));
+                self.daemon.checks.investigated.cured.lock().extend(cured);
+                return Ok(format!("restored {}{done}. {kept}", paths_of(&restored)));
+            }
             Err(why) => why,
         };
         withdraw_offer(self.daemon, self.undo.clone()).await;
@@ -163,8 +174,8 @@ impl Restoration<'_> {
             let recovery = match self.look().await {
                 Err(summary) => Recovery::Fails(summary),
                 Ok(is_proven) => {
-                    let harm = first_harm(daemon, own, others).await.map(Harm::Confirmed);
-                    let harm = harm.or_else(|| {
+                    let harm = harms(daemon, own, others).await.into_iter().flatten().next();
+                    let harm = harm.map(Harm::Confirmed).or_else(|| {
                         ask_watch(facts.services(), |it| it.harm_since(began, uptime()))
                     });
                     if is_proven { Recovery::Serves(harm) } else { Recovery::Unproven(harm) }
@@ -211,10 +222,25 @@ async fn withdraw_offer(daemon: &Daemon, undo: Vec<Undo>) {
 }
 
 /// The other checks of services that pass now. The watcher follows their `work` meanwhile.
-fn passing_checks(daemon: &Daemon, own: Option<&CheckSpec>) -> Vec<Check> {
+///
+/// It runs them again, because their latest results may be from before another undo, or another edit.
+async fn passing_checks(daemon: &Daemon, own: Option<&CheckSpec>) -> Vec<Check> {
+    let all = lately_passing_checks(daemon, own);
+    daemon.host.facts.forget();
+    let found = harms(daemon, own, &all).await;
+    all.into_iter().zip(found).filter(|(_, harm)| harm.is_none()).map(|(check, _)| check).collect()
+}
+
+fn lately_passing_checks(daemon: &Daemon, own: Option<&CheckSpec>) -> Vec<Check> {
     use ProbeSpec::{Command, Container, Dns, Http, Listener, Process, Program, Site, Tcp, Unit};
+    let mut names = {
+        let mut cured = daemon.checks.investigated.cured.lock();
+        cured.retain(|_, at| at.elapsed() < CURE_SHOWS_WITHIN);
+        BTreeSet::from_iter(cured.keys().cloned())
+    };
     let agent = daemon.agent();
-    let all = agent.passing_checks().into_iter().filter_map(|name| agent.signed_check(&name).ok());
+    names.extend(agent.passing_checks());
+    let all = names.into_iter().filter_map(|name| agent.signed_check(&name).ok());
     all.filter(|(check, _)| {
         own.is_none_or(|own| check.name != own.name)
             && check.items().is_none()
@@ -235,8 +261,8 @@ fn passing_checks(daemon: &Daemon, own: Option<&CheckSpec>) -> Vec<Check> {
     .collect()
 }
 
-/// Names one of these checks that no longer passes.
-async fn first_harm(daemon: &Daemon, own: Option<&CheckSpec>, checks: &[Check]) -> Option<String> {
+/// Runs these checks, and has a sentence for each one that no longer passes.
+async fn harms(daemon: &Daemon, own: Option<&CheckSpec>, checks: &[Check]) -> Vec<Option<String>> {
     let harm = |(check, variables): Check| async move {
         let Judged { run, details, .. } =
             Box::pin(check_runner::judge(daemon, &check, variables)).await;
@@ -246,7 +272,5 @@ async fn first_harm(daemon: &Daemon, own: Option<&CheckSpec>, checks: &[Check]) 
         (run.verdict == Verdict::Fail || details.is_starting || details.is_stopped() || is_gone)
             .then(|| format!("check \"{}\" no longer passed: {}", check.name, run.summary))
     };
-    let found: Vec<Option<String>> =
-        stream::iter(checks.to_vec()).map(harm).buffered(CHECKS_AT_ONCE).collect().await;
-    found.into_iter().flatten().next()
+    stream::iter(checks.to_vec()).map(harm).buffered(CHECKS_AT_ONCE).collect().await
 }

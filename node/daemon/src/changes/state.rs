@@ -14,6 +14,8 @@ pub(crate) struct Investigated {
     pub(super) searches: parking_lot::Mutex<BTreeMap<Name, SlowSearch>>,
     /// When each incident was last investigated. It stays locked during an investigation.
     pub(super) incidents: tokio::sync::Mutex<BTreeMap<IncidentId, Instant>>,
+    /// When an undo has last cured each check. Its own results only show that a while later.
+    pub(super) cured: parking_lot::Mutex<BTreeMap<Name, Instant>>,
     /// Held while a client on another host gets its answer.
     pub(super) client_turn: tokio::sync::Mutex<()>,
 }

@@ -230,6 +230,7 @@ pub(crate) async fn assemble(
             risks: Default::default(),
             spare_supervisor: Arc::default(),
             turn_to_act: tokio::sync::RwLock::default(),
+            turn_to_undo: tokio::sync::Mutex::default(),
             journal: Arc::new(Mutex::new(journal)),
         },
         checks: CheckParts {

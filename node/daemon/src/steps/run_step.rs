@@ -26,7 +26,7 @@ use protocol::{
     types::{id::Name, outcome::Outcome, refusal::Refusal},
 };
 use std::{collections::BTreeMap, time::Duration};
-use tokio::sync::RwLockReadGuard;
+use tokio::sync::{MutexGuard, RwLockReadGuard};
 
 /// The outcome, exit code (if any) and output of an attempt.
 type Ended = (Outcome, Option<i32>, String);
@@ -41,7 +41,7 @@ pub(crate) async fn execute(daemon: &Daemon, mut order: WorkOrder) -> Option<Inp
         Some(_turn) => {
             carry_out(daemon, &order).await.unwrap_or_else(|why| Some(refused(why.to_string())))?
         }
-        None => refused("`hearten undo` was running on this host".to_owned()),
+        None => refused("an undo was running on this host".to_owned()),
     };
     // The check that verifies the step must not use facts from before it.
     if Declined::parse(&report.output).is_some() {
@@ -53,16 +53,26 @@ pub(crate) async fn execute(daemon: &Daemon, mut order: WorkOrder) -> Option<Inp
     Some(crate::outgoing::finished(daemon, incident, attempt, report))
 }
 
-/// No step runs beside `hearten undo`. The wait takes at most half of its time limit.
-async fn wait_for_turn<'a>(
-    daemon: &'a Daemon,
-    order: &mut WorkOrder,
-) -> Option<RwLockReadGuard<'a, ()>> {
-    if let Ok(turn) = daemon.host.turn_to_act.try_read() {
-        return Some(turn);
+/// The fields are released in this order, so the next undo finds no step.
+struct Turn<'a> {
+    _to_act: RwLockReadGuard<'a, ()>,
+    _to_undo: Option<MutexGuard<'a, ()>>,
+}
+
+/// No step runs beside `hearten undo`, and no undo beside another. The wait takes at most half of the time limit.
+async fn wait_for_turn<'a>(daemon: &'a Daemon, order: &mut WorkOrder) -> Option<Turn<'a>> {
+    let is_undo = matches!(&order.work, Work::Command(command)
+        if Environment::from(order.variables.clone())
+            .expand(command)
+            .is_ok_and(|words| ServiceStep::is_undo(&words)));
+    if !is_undo && let Ok(turn) = daemon.host.turn_to_act.try_read() {
+        return Some(Turn { _to_act: turn, _to_undo: None });
     }
     let began = tokio::time::Instant::now();
-    let turn = tokio::time::timeout(order.timeout / 2, daemon.host.turn_to_act.read());
+    let turn = tokio::time::timeout(order.timeout / 2, async {
+        let to_undo = if is_undo { Some(daemon.host.turn_to_undo.lock().await) } else { None };
+        Turn { _to_act: daemon.host.turn_to_act.read().await, _to_undo: to_undo }
+    });
     let turn = daemon.shutdown.cancel_commands.run_until_cancelled(turn).await?.ok()?;
     order.timeout = order.timeout.saturating_sub(began.elapsed());
     Some(turn)
