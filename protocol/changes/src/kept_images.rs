@@ -1,6 +1,7 @@
 //! Decides which images get a tag of ours, so that `docker image prune` leaves the way back.
 //!
 //! An image only gets it when it has lost its own name. The tag goes when the next version has worked for a while.
+//! The next deploy comes before the next prune. So if it may lack room, we delete what a prune has spared for us.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,6 +16,8 @@ const OUTAGE_MAX: Duration = Duration::from_secs(7 * 86_400);
 const BYTES_MAX: u64 = 5 << 30;
 /// On a fuller disk, a prune must free all that it can.
 const USED_PERCENT_MAX: u32 = 85;
+/// A deploy may replace each image in use, and has it twice for a while: as a download, and unpacked.
+const COPIES_IN_A_DEPLOY: u64 = 2;
 
 #[derive(Debug, Clone, Default)]
 pub struct Image {
@@ -30,6 +33,17 @@ pub struct ImageHost {
     pub has_outage: bool,
     /// Of the disk with the images.
     pub used_percent: u32,
+    pub available_bytes: u64,
+    /// Whether someone has pruned images since the last choice.
+    pub was_pruned: bool,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ImageChoice {
+    /// These should have our tag.
+    pub kept: BTreeSet<String>,
+    /// These would be gone without our tag, and the next deploy needs their room.
+    pub deleted: BTreeSet<String>,
 }
 
 /// A new agent knows no times, so it keeps the images with our tag for one more trial.
@@ -37,6 +51,8 @@ pub struct ImageHost {
 pub struct KeptImages {
     in_use: BTreeSet<String>,
     unused_since: BTreeMap<String, Duration>,
+    /// The images that have outlasted a prune with our tag. They take room also after the tag has gone.
+    spared: BTreeSet<String>,
 }
 
 impl KeptImages {
@@ -49,19 +65,24 @@ impl KeptImages {
 
     /// Whether time alone can change the choice.
     pub fn has_trial(&self) -> bool {
-        !self.unused_since.is_empty()
+        !(self.unused_since.is_empty() && self.spared.is_empty())
     }
 
-    /// The images that should have our tag.
-    pub fn choose(&mut self, all: &[Image], host: ImageHost) -> BTreeSet<String> {
+    pub fn choose(&mut self, all: &[Image], host: ImageHost) -> ImageChoice {
+        let prunable = all.iter().filter(|it| !it.has_name && !self.in_use.contains(&it.id));
+        let spared = prunable
+            .filter(|it| self.spared.contains(&it.id) || (host.was_pruned && it.has_our_tag));
+        self.spared = spared.map(|it| it.id.clone()).collect();
         for one in all.iter().filter(|it| it.has_our_tag && !self.in_use.contains(&it.id)) {
             self.unused_since.entry(one.id.clone()).or_insert(host.now);
         }
         let lasts = if host.has_outage { OUTAGE_MAX } else { TRIAL };
         self.unused_since
             .retain(|id, at| host.now < *at + lasts && all.iter().any(|it| it.id == *id));
-        let nameless =
-            || all.iter().filter(|it| !it.has_name && host.used_percent <= USED_PERCENT_MAX);
+        if !self.has_room(all, host) {
+            return ImageChoice { kept: BTreeSet::new(), deleted: self.spared.clone() };
+        }
+        let nameless = || all.iter().filter(|it| !it.has_name);
         let mut unused =
             Vec::from_iter(nameless().filter_map(|it| Some((self.unused_since.get(&it.id)?, it))));
         // During an outage, the oldest one is most likely the good one.
@@ -75,13 +96,68 @@ impl KeptImages {
             .map(|(_, it)| it)
             .filter(|it| room.checked_sub(it.bytes).map(|left| room = left).is_some());
         let used = nameless().filter(|it| self.in_use.contains(&it.id));
-        fitting.chain(used).map(|it| it.id.clone()).collect()
+        let kept = fitting.chain(used).map(|it| it.id.clone()).collect();
+        ImageChoice { kept, deleted: BTreeSet::new() }
+    }
+
+    /// Whether the next deploy fits beside all present images.
+    fn has_room(&self, all: &[Image], host: ImageHost) -> bool {
+        let used: u64 =
+            all.iter().filter(|it| self.in_use.contains(&it.id)).map(|it| it.bytes).sum();
+        // In the middle of a deploy, its container may not exist.
+        let replaced = all.iter().filter(|it| self.unused_since.contains_key(&it.id));
+        let deploy = replaced.map(|it| it.bytes).fold(used, u64::max);
+        host.used_percent <= USED_PERCENT_MAX && host.available_bytes / COPIES_IN_A_DEPLOY >= deploy
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const ROOMY: ImageHost = ImageHost {
+        now: Duration::ZERO,
+        has_outage: false,
+        used_percent: 50,
+        available_bytes: 100 << 30,
+        was_pruned: false,
+    };
+
+    /// A deploy has replaced the image `old` with `new`. Each has 250 bytes.
+    fn after_deploy(has_our_tag: bool) -> (KeptImages, [Image; 2]) {
+        let (mut kept, image) = (KeptImages::default(), Image { bytes: 250, ..Image::default() });
+        for id in ["old", "new"] {
+            kept.record_use([id.to_owned()].into(), Duration::ZERO);
+        }
+        let old = Image { id: "old".to_owned(), has_our_tag, ..image };
+        (kept, [old, Image { id: "new".to_owned(), has_name: true, ..image }])
+    }
+
+    #[test]
+    fn image_is_only_kept_if_the_next_deploy_fits_beside_it() {
+        for (available_bytes, count) in [(220, 0), (499, 0), (500, 1)] {
+            let (mut kept, all) = after_deploy(false);
+            let host = ImageHost { available_bytes, ..ROOMY };
+            assert_eq!(kept.choose(&all, host).kept.len(), count);
+            kept.record_use(BTreeSet::new(), Duration::ZERO);
+            assert_eq!(kept.choose(&all, host).kept.len(), count, "without a container");
+        }
+    }
+
+    #[test]
+    fn image_makes_room_only_if_a_prune_would_have_deleted_it() {
+        for (was_pruned, deleted) in [(true, &["old"][..]), (false, &[])] {
+            let (mut kept, mut all) = after_deploy(true);
+            assert_eq!(kept.choose(&all, ImageHost { was_pruned, ..ROOMY }).kept.len(), 1);
+            let later = ImageHost { now: TRIAL, ..ROOMY };
+            assert_eq!(kept.choose(&all, later), ImageChoice::default());
+            all[0].has_our_tag = false;
+            let full = ImageHost { available_bytes: 220, ..later };
+            assert_eq!(Vec::from_iter(kept.choose(&all, full).deleted), deleted);
+            kept.record_use(["old".to_owned()].into(), TRIAL);
+            assert_eq!(kept.choose(&all, full), ImageChoice::default(), "after an undo");
+        }
+    }
 
     /// Each image has so many GiB as its ID says. Only `9` has a name.
     fn choose(
@@ -99,7 +175,8 @@ mod tests {
             has_our_tag: false,
         };
         kept.record_use([in_use.to_owned()].into(), now);
-        kept.choose(&[1, 2, 4, 9].map(image), ImageHost { now, has_outage, used_percent })
+        kept.choose(&[1, 2, 4, 9].map(image), ImageHost { now, has_outage, used_percent, ..ROOMY })
+            .kept
             .into_iter()
             .collect()
     }
@@ -129,9 +206,8 @@ mod tests {
     fn new_agent_keeps_a_tagged_image_for_one_more_trial() {
         let (mut kept, all) =
             (KeptImages::default(), [Image { has_our_tag: true, ..Image::default() }]);
-        let counts = [Duration::ZERO, TRIAL].map(|now| {
-            kept.choose(&all, ImageHost { now, has_outage: false, used_percent: 0 }).len()
-        });
+        let counts = [Duration::ZERO, TRIAL]
+            .map(|now| kept.choose(&all, ImageHost { now, ..ROOMY }).kept.len());
         assert_eq!(counts, [1, 0]);
     }
 }

@@ -75,7 +75,7 @@ pub mod internal {
         definition::ContainerVersion,
         events::{Event, EventKind, TimelineEvent, loads_text},
         host_names::HostNames,
-        kept_images::{Image, ImageHost, KeptImages},
+        kept_images::{Image, ImageChoice, ImageHost, KeptImages},
         kept_packages::{KeptPackage, PackageDisk},
         local_undo::{LocalUndo, NoWayBack, Record, UndoItem, UndoPreview, UndoRequest},
         next_start::{Lack, NextStart, Outlook, OwnTest, StartHost, TestRun},

@@ -148,6 +148,8 @@ pub(super) struct Listed {
 
 #[derive(Clone, Deserialize)]
 pub(crate) struct Event {
+    #[serde(default, rename = "Type")]
+    pub(super) kind: String,
     #[serde(rename = "Action")]
     pub(crate) action: String,
     #[serde(rename = "timeNano")]

@@ -13,6 +13,7 @@ use reqwest::Method;
 use std::{
     collections::{BTreeMap, VecDeque},
     path::PathBuf,
+    sync::atomic::{AtomicBool, Ordering::Relaxed},
     time::Duration,
 };
 use tokio::{sync::Notify, task::JoinHandle};
@@ -32,6 +33,7 @@ const STREAM_LASTS: Duration = Duration::from_secs(3_600);
 static STREAMS: Mutex<BTreeMap<PathBuf, Stream>> = Mutex::new(BTreeMap::new());
 
 static DEPLOY: Notify = Notify::const_new();
+static WAS_PRUNED: AtomicBool = AtomicBool::new(false);
 
 /// The IDs of the containers whose settings `docker update` has changed.
 static UPDATED: Mutex<Vec<String>> = Mutex::new(Vec::new());
@@ -62,6 +64,11 @@ pub(super) async fn next_deploy() {
     DEPLOY.notified().await;
 }
 
+/// Whether someone has pruned images since the last call.
+pub(super) fn take_prune() -> bool {
+    WAS_PRUNED.swap(false, Relaxed)
+}
+
 /// Whether this container was updated since the last call.
 pub(super) fn take_update(id: &str) -> bool {
     UPDATED.lock().extract_if(.., |it| it == id).count() > 0
@@ -77,6 +84,9 @@ async fn listen(engine: &Engine) -> anyhow::Result<()> {
         while let Some(end) = memchr::memchr(b'\n', &unread) {
             let event: Event = serde_json::from_slice(unread.drain(..=end).as_slice())?;
             if ABOUT_DEPLOYS.contains(&event.action.as_str()) {
+                DEPLOY.notify_one();
+            } else if event.action == "prune" && event.kind == "image" {
+                WAS_PRUNED.store(true, Relaxed);
                 DEPLOY.notify_one();
             } else if event.action == "update" {
                 let mut updated = UPDATED.lock();

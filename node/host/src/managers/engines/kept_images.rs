@@ -1,18 +1,17 @@
-//! Tags the earlier images of Docker that `protocol_changes` chooses. It never deletes an image.
+//! Tags the earlier images of Docker that `protocol_changes` chooses, and deletes those that it gives up.
 
 use super::{
     client::{ContainerError, Engine, docker, must_rest},
     events, listing,
-    origin::repository_of,
 };
 use crate::system::{FRESH, Facts, RECENT, filesystems, service_memory::uptime};
 use node_disk::blocking::run_blocking;
-use protocol_changes::internal::{Image, ImageHost, KeptImages};
+use protocol_changes::internal::{Image, ImageChoice, ImageHost, KeptImages};
 use reqwest::Method;
 use serde::Deserialize;
 use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 
-/// Our tags begin with this. It is also the repository of those images that have none.
+/// Our tags begin with this. It is also their repository, so no `docker push --all-tags` of a user has them.
 const TAG: &str = "hearten-undo";
 
 const LOOK_EVERY: Duration = Duration::from_secs(60);
@@ -47,11 +46,16 @@ impl Listed {
         self.tags().any(|it| !is_ours(it))
     }
 
-    /// With a tag in a second repository, `docker rmi ID` would fail.
+    /// Such as `shop@sha256:…`, from a pull or a push.
+    fn foreign_digests(&self) -> impl Iterator<Item = &String> {
+        let all = self.repo_digests.iter().flatten();
+        all.filter(|it| {
+            it.split_once('@').is_some_and(|(name, _)| ![TAG, "<none>"].contains(&name))
+        })
+    }
+
     fn our_name(&self) -> String {
-        let mut digests = self.repo_digests.iter().flatten().filter(|it| !it.starts_with("<none>"));
-        let repository = digests.next().map_or(TAG, |it| repository_of(it));
-        format!("{repository}:{TAG}-{:.12}", self.id.trim_start_matches("sha256:"))
+        format!("{TAG}:{TAG}-{:.12}", self.id.trim_start_matches("sha256:"))
     }
 }
 
@@ -66,9 +70,9 @@ pub async fn keep_earlier_images(facts: &Facts) {
         {
             let in_use =
                 images_in_use(facts, &engine, if has_changed { FRESH } else { RECENT }).await;
-            kept.record_use(in_use.clone(), uptime());
+            kept.record_use(in_use, uptime());
             if has_changed || has_tags || kept.has_trial() {
-                match update_tags(facts, &engine, &mut kept, &in_use).await {
+                match update_tags(facts, &engine, &mut kept).await {
                     Ok(count) => has_tags = count > 0,
                     Err(error) => tracing::info!(%error, "an earlier image may not be kept"),
                 }
@@ -94,7 +98,6 @@ async fn update_tags(
     facts: &Facts,
     engine: &Engine,
     kept: &mut KeptImages,
-    in_use: &BTreeSet<String>,
 ) -> Result<usize, ContainerError> {
     if engine.is_podman().await? {
         return Ok(0);
@@ -106,28 +109,64 @@ async fn update_tags(
         has_name: it.has_name(),
         has_our_tag: it.tags().any(|it| is_ours(it)),
     };
+    let space = space_of_images(engine).await?;
     let host = ImageHost {
         now: uptime(),
         has_outage: facts.services().ask(|it| it.has_outage(uptime())),
-        used_percent: used_percent(engine).await?,
+        used_percent: space.used_percent,
+        available_bytes: space.available_bytes,
+        was_pruned: events::take_prune(),
     };
     let chosen = kept.choose(&Vec::from_iter(all.iter().map(image)), host);
-    let anchor = all.iter().find(|it| it.has_name() && in_use.contains(&it.id));
-    for one in &all {
-        let ours = Vec::from_iter(one.tags().filter(|it| is_ours(it)));
-        if chosen.contains(&one.id) {
-            if ours.is_empty() {
-                add_tag(engine, &one.id, &one.our_name()).await?;
+    let containers = listing::all(facts, RECENT).await;
+    let named =
+        containers.iter().flat_map(|it| it.iter()).map(|it| it.details.config.image.as_str());
+    apply(engine, &all, &chosen, &Vec::from_iter(named)).await?;
+    Ok(chosen.kept.len())
+}
+
+/// `named` has the names by which containers know their images.
+async fn apply(
+    engine: &Engine,
+    all: &[Listed],
+    chosen: &ImageChoice,
+    named: &[&str],
+) -> Result<(), ContainerError> {
+    let remove = async |name: &str| {
+        engine.call(Method::DELETE, &format!("/images/{name}?noprune=1")).await.map(drop)
+    };
+    let anchor = all.iter().find(|it| it.has_name());
+    for one in all {
+        let (name, ours) = (one.our_name(), Vec::from_iter(one.tags().filter(|it| is_ours(it))));
+        if chosen.kept.contains(&one.id) {
+            if ours.contains(&&name) {
+                continue;
+            }
+            add_tag(engine, &one.id, &name).await?;
+            // With names in two repositories, `docker rmi ID` would fail. Release 0.5.0 has tagged in the other one.
+            let is_unused = |digest: &&String| {
+                digest
+                    .split_once('@')
+                    .is_some_and(|(_, hash)| !named.iter().any(|it| it.ends_with(hash)))
+            };
+            for other in one.foreign_digests().filter(is_unused).chain(ours) {
+                remove(other).await?;
             }
         } else if let Some(anchor) = anchor {
             // Docker deletes an image with its last tag. So the tag first moves to an image that stays.
             for name in ours {
                 add_tag(engine, &anchor.id, name).await?;
-                engine.call(Method::DELETE, &format!("/images/{name}?noprune=1")).await?;
+                remove(name).await?;
             }
         }
     }
-    Ok(chosen.len())
+    for id in &chosen.deleted {
+        // Docker refuses that for the image of any container, as a prune does.
+        if let Err(error) = engine.call(Method::DELETE, &format!("/images/{id}")).await {
+            tracing::info!(%error, "an earlier image stays, although its disk is short of room");
+        }
+    }
+    Ok(())
 }
 
 async fn add_tag(engine: &Engine, id: &str, name: &str) -> Result<(), ContainerError> {
@@ -137,29 +176,63 @@ async fn add_tag(engine: &Engine, id: &str, name: &str) -> Result<(), ContainerE
     answer.map(drop).ok_or_else(|| engine.error(format!("the image {id} is gone")))
 }
 
-async fn used_percent(engine: &Engine) -> Result<u32, ContainerError> {
+async fn space_of_images(engine: &Engine) -> Result<filesystems::Space, ContainerError> {
     let info = engine.json::<Info>("/info").await?.ok_or(ContainerError::NoEngine)?;
     let space = run_blocking(move || {
         filesystems::space(&info.docker_root_dir).map_err(|it| it.to_string())
     });
     let space = space.await.map_err(|error| error.to_string()).flatten();
-    Ok(space.map_err(|why| engine.error(why))?.used_percent)
+    space.map_err(|why| engine.error(why))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use axum::{Router, http::Uri};
     use serde_json::{from_value, json};
 
-    #[test]
-    fn tag_stays_in_the_repository_of_a_pulled_image() {
-        for (digest, expected) in [
-            ("hub:5000/shop@sha256:77", "hub:5000/shop:hearten-undo-001122334455"),
-            ("<none>@<none>", "hearten-undo:hearten-undo-001122334455"),
-        ] {
-            let answer = json!({ "Id": "sha256:0011223344556677", "Size": 1, "RepoTags": ["<none>:<none>", expected], "RepoDigests": [digest] });
-            let image: Listed = from_value(answer).unwrap();
-            assert_eq!((image.our_name().as_str(), image.has_name()), (expected, false));
-        }
+    /// The requests for an image `old` with a digest and these tags, beside a named one.
+    async fn requests(tags: &[&str], chosen: ImageChoice, named: &str) -> Vec<String> {
+        let folder = tempfile::tempdir().unwrap();
+        let engine = Engine(folder.path().join("engine.sock"));
+        let (sender, received) = std::sync::mpsc::channel();
+        let record = async move |method: Method, uri: Uri| {
+            sender.send(format!("{method} {}", uri.to_string().replace("?noprune=1", ""))).unwrap();
+        };
+        let listener = tokio::net::UnixListener::bind(&engine.0).unwrap();
+        tokio::spawn(axum::serve(listener, Router::new().fallback(record)).into_future());
+        let all = json!([
+            { "Id": "old", "Size": 1, "RepoTags": tags, "RepoDigests": ["hub/shop@sha256:77"] },
+            { "Id": "new", "Size": 1, "RepoTags": ["hub/shop:1"] },
+        ]);
+        apply(&engine, &from_value::<Vec<Listed>>(all).unwrap(), &chosen, &[named]).await.unwrap();
+        received.try_iter().collect()
+    }
+
+    #[tokio::test]
+    async fn tag_is_never_in_the_repository_of_a_user() {
+        let kept = || ImageChoice { kept: ["old".to_owned()].into(), ..ImageChoice::default() };
+        let tag = "POST /images/old/tag?repo=hearten-undo&tag=hearten-undo-old";
+        assert_eq!(
+            requests(&["hub/shop:hearten-undo-old"], kept(), "hub/shop:1").await,
+            [tag, "DELETE /images/hub/shop@sha256:77", "DELETE /images/hub/shop:hearten-undo-old"]
+        );
+        assert_eq!(requests(&["<none>:<none>"], kept(), "hub/shop:1@sha256:77").await, [tag]);
+        assert_eq!(requests(&["hearten-undo:hearten-undo-old"], kept(), "").await, [""; 0]);
+    }
+
+    #[tokio::test]
+    async fn image_outlasts_our_tag_unless_it_must_make_room() {
+        let tags = ["hearten-undo:hearten-undo-old"];
+        let moved = [
+            "POST /images/new/tag?repo=hearten-undo&tag=hearten-undo-old",
+            "DELETE /images/hearten-undo:hearten-undo-old",
+        ];
+        assert_eq!(requests(&tags, ImageChoice::default(), "").await, moved);
+        let deleted = ImageChoice { deleted: ["old".to_owned()].into(), ..ImageChoice::default() };
+        assert_eq!(
+            requests(&tags, deleted, "").await,
+            [&moved[..], &["DELETE /images/old"]].concat()
+        );
     }
 }

@@ -12,7 +12,7 @@ use reqwest::Method;
 use std::{io, time::UNIX_EPOCH};
 
 /// Such as `registry:5000/shop` for `registry:5000/shop:1.2@sha256:…`.
-pub(super) fn repository_of(image: &str) -> &str {
+fn repository_of(image: &str) -> &str {
     let name = image.split('@').next().unwrap_or(image);
     name.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(name, |it| it.0)
 }
