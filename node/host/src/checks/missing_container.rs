@@ -8,8 +8,8 @@ use super::{
 use crate::{
     containers::ContainerError,
     environment::Environment,
-    managers::engines::{self, origin, swarm},
-    system::Facts,
+    managers::engines::{self, listing, origin, swarm},
+    system::{FRESH, Facts},
 };
 use protocol::{
     document::spec::{CheckSpec, ProbeSpec},
@@ -36,8 +36,10 @@ pub(super) async fn judge(
         let removal =
             removal.map_err(|reason| ContainerError::Engine { socket: key.into(), reason })?;
         if is_item && removal != Removal::Retired {
-            let advice =
-                history.expected.origin.command.map(|it| format!(": `{it}` creates it again"));
+            let all = listing::all(facts, FRESH).await;
+            let command =
+                all.iter().find_map(|all| origin::command_for(&history.expected.origin, all));
+            let advice = command.map(|it| format!(": `{it}` creates it again"));
             let run = CheckRun::new(
                 Verdict::Warn,
                 format!("{name} was removed{}", advice.unwrap_or_default()),

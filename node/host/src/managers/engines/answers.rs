@@ -5,6 +5,7 @@ use serde::Deserialize;
 use std::{
     collections::BTreeMap,
     net::{Ipv4Addr, SocketAddr},
+    path::Path,
     time::Duration,
 };
 
@@ -296,30 +297,41 @@ impl Details {
         self.label("com.docker.compose.project.working_dir")
     }
 
-    /// The command of Compose for its project, and the name of its service there.
-    fn compose(&self) -> Option<(Vec<&str>, &str)> {
+    /// The words of `up` with the options of its project, and the name of its service there.
+    fn compose_up(&self) -> Option<(Vec<String>, &str)> {
         let engine = if self.label(super::quadlets::UNIT).is_some() { "podman" } else { "docker" };
         let of_compose = |key: &str| self.label(&format!("com.docker.compose.{key}"));
-        let files = of_compose("project.config_files")?
-            .split(',')
-            .filter(|it| !it.ends_with(IMAGE_OF_UNDO));
-        let words = [engine, "compose", "-p", of_compose("project")?].into_iter();
-        Some((words.chain(files.flat_map(|file| ["-f", file])).collect(), of_compose("service")?))
+        let folder = self.compose_folder().map(Path::new);
+        // Earlier versions of Compose have written relative paths.
+        let paths = |list: &str| {
+            let all = list.split(',').filter(|it| !it.is_empty() && !it.ends_with(IMAGE_OF_UNDO));
+            Vec::from_iter(all.map(|it| folder.unwrap_or(Path::new("")).join(it)))
+        };
+        let files = paths(of_compose("project.config_files")?);
+        let variables = paths(of_compose("project.environment_file").unwrap_or_default());
+        let other_folder =
+            folder.filter(|it| Some(*it) != files.first().and_then(|it| it.parent()));
+        let options = (other_folder.map(|it| ("--project-directory", it)).into_iter())
+            .chain(files.iter().map(|it| ("-f", it.as_path())))
+            .chain(variables.iter().map(|it| ("--env-file", it.as_path())))
+            .flat_map(|(option, path)| [option.to_owned(), path.display().to_string()]);
+        let first = [engine, "compose", "-p", of_compose("project")?].map(str::to_owned);
+        let words = first.into_iter().chain(options).chain(["up", "-d"].map(str::to_owned));
+        Some((words.collect(), of_compose("service")?))
     }
 
-    /// The command with which a person creates it anew.
+    /// The command with which a person creates it anew, and no other container.
     pub(crate) fn recreation(&self) -> Option<String> {
-        let by_compose =
-            || self.compose().map(|(words, service)| [words, vec!["up", "-d", service]].concat());
-        shlex::try_join(
-            self.unit().map(|unit| vec!["systemctl", "restart", unit]).or_else(by_compose)?,
-        )
-        .ok()
+        if let Some(unit) = self.unit() {
+            return shlex::try_join(["systemctl", "restart", unit]).ok();
+        }
+        let (words, service) = self.compose_up()?;
+        shlex::try_join(words.iter().map(String::as_str).chain(["--no-deps", service])).ok()
     }
 
-    /// The command with which a person creates all containers that its project lacks.
+    /// The command that brings up its whole project.
     pub(crate) fn start_of_project(&self) -> Option<String> {
-        shlex::try_join([self.compose()?.0, vec!["up", "-d"]].concat()).ok()
+        shlex::try_join(self.compose_up()?.0.iter().map(String::as_str)).ok()
     }
 
     /// Docker also mounts its init program, but doesn't list that.
@@ -371,5 +383,39 @@ impl State {
     /// The latest start and the latest end.
     pub(crate) fn times(&self) -> [Timestamp; 2] {
         [&self.started_at, &self.finished_at].map(|at| at.parse().unwrap_or_default())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::managers::engines::listing::examples::service;
+    use serde_json::{Value, from_value, json};
+
+    fn details(name: &str, more: &[(&str, Value)]) -> Details {
+        from_value(service("shop", name, "172.18.0.2", more)).unwrap()
+    }
+
+    #[test]
+    fn command_has_the_options_with_which_the_project_was_started() {
+        for (files, variables, options) in [
+            ("/srv/a.yml", "", "-f /srv/a.yml"),
+            ("a.yml,/b.yml", "live.env", "-f /srv/a.yml -f /b.yml --env-file /srv/live.env"),
+            (
+                "/srv/ops/a.yml",
+                "/x,/y z",
+                "--project-directory /srv -f /srv/ops/a.yml --env-file /x --env-file '/y z'",
+            ),
+        ] {
+            let labels = [
+                ("Config>Labels>com.docker.compose.project.working_dir", json!("/srv")),
+                ("Config>Labels>com.docker.compose.project.config_files", json!(files)),
+                ("Config>Labels>com.docker.compose.project.environment_file", json!(variables)),
+            ];
+            let (app, up) =
+                (details("app", &labels), format!("docker compose -p shop {options} up -d"));
+            assert_eq!(app.recreation(), Some(format!("{up} --no-deps app")));
+            assert_eq!(app.start_of_project(), Some(up));
+        }
     }
 }

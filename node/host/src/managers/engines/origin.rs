@@ -3,7 +3,7 @@
 use super::{
     answers::Details,
     client::{ContainerError, Engine, keys},
-    listing,
+    listing::{self, Containers},
 };
 use crate::system::{FRESH, Facts, service_memory::wall_clock};
 use protocol::{internal::ContainerOrigin, types::time::Timestamp};
@@ -34,7 +34,8 @@ fn of(details: &Details) -> ContainerOrigin {
 pub(super) async fn refreshed(known: ContainerOrigin, details: &Details) -> ContainerOrigin {
     let mut found = of(details);
     if known.created == found.created {
-        return ContainerOrigin { is_lost: false, ..known };
+        // An earlier release may have left out options of the command.
+        return ContainerOrigin { is_lost: false, command: found.command, ..known };
     }
     found.has_visitors |= known.has_visitors;
     for path in details.compose_files() {
@@ -103,9 +104,33 @@ pub(crate) async fn judge_removal(facts: &Facts, key: &str) -> Result<Removal, S
     Ok(removal)
 }
 
+/// The command that creates a removed container again. It leaves all containers that exist as they are.
+pub(crate) fn command_for(origin: &ContainerOrigin, all: &Containers) -> Option<String> {
+    let (up, (project, service)) = origin.command.as_ref().zip(origin.compose.as_ref())?;
+    if all.iter().any(|it| it.details.project() == Some(project) && it.details.runs()) {
+        Some(format!("{up} --no-recreate --no-deps {}", shlex::try_quote(service).ok()?))
+    } else {
+        Some(format!("{up} --no-recreate"))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use listing::examples::{containers, service};
+
+    #[test]
+    fn command_creates_only_the_removed_container_while_its_project_runs() {
+        let compose = Some(("shop".to_owned(), "app".to_owned()));
+        let origin =
+            ContainerOrigin { compose, command: Some("up".to_owned()), ..Default::default() };
+        for (project, expected) in
+            [("shop", "up --no-recreate --no-deps app"), ("wiki", "up --no-recreate")]
+        {
+            let all = containers(&[service(project, "db", "172.18.0.2", &[])]);
+            assert_eq!(command_for(&origin, &all).unwrap(), expected);
+        }
+    }
 
     #[test]
     fn repository_has_neither_tag_nor_digest() {
