@@ -24,6 +24,10 @@ const ONE_UP_WITHIN: Duration = Duration::from_secs(120);
 pub(crate) struct Recreation {
     pub(crate) all: Vec<Undo>,
     pub(crate) plan: Plan,
+    /// The container that is tried alone, because the change of another one may have nothing to do with it.
+    pub(crate) first: Option<String>,
+    /// Such as `open port 8081 of admin to the network again`. Only a person can judge them.
+    pub(crate) risks: BTreeSet<String>,
     /// The files that still have the change.
     sources: BTreeSet<String>,
     is_of_compose: bool,
@@ -41,11 +45,13 @@ impl fmt::Display for Recreation {
                 None => format!("{} anew with its earlier settings", undo.path),
             }
         };
-        write!(
-            f,
-            "An undo would create {}",
-            Vec::from_iter(self.all.iter().map(one)).join(", and ")
-        )?;
+        // Other hosts cut a long text, so the risks come first.
+        let risks = String::from_iter(self.risks.iter().map(|it| format!("{it}, and ")));
+        let all = Vec::from_iter(self.all.iter().map(one)).join(", and ");
+        write!(f, "An undo would {risks}create {all}")?;
+        if let Some(name) = &self.first {
+            write!(f, ". It first tries {name} alone")?;
+        }
         write!(f, "{}. Volumes and migrations stay as they are", self.plan.sentences())?;
         match Vec::from_iter(self.sources.iter().cloned()).join(" and ") {
             _ if !self.is_of_compose => Ok(()),
@@ -66,6 +72,14 @@ fn changed_words(change: &Change) -> BTreeSet<&str> {
 
 fn has_other_variable(change: &Change) -> bool {
     change.removed.iter().chain(&change.added).any(|line| line.starts_with(VARIABLE))
+}
+
+/// How the undo of this container would make access wider.
+fn risks_of(change: &Change, name: &str) -> impl Iterator<Item = String> {
+    let [ports, rights] = [change.closed_ports(), change.removed_rights()]
+        .map(|all| (!all.is_empty()).then(|| Vec::from_iter(all).join(", ")));
+    let ports = ports.map(|it| format!("open port {it} of {name} to the network again"));
+    ports.into_iter().chain(rights.map(|it| format!("give {name} its earlier rights ({it})")))
 }
 
 impl Failure<'_> {
@@ -116,7 +130,8 @@ impl Failure<'_> {
         edits.collect()
     }
 
-    /// The other containers of its project go back with the `lead`, if the same `up` has replaced them and they can.
+    /// Another container of the same `up` goes back with the `lead` if the failing service needs it, or if it has got
+    /// the same change. Any other one stays.
     pub(crate) fn way_back_of_containers(
         &self,
         lead: &Ranked,
@@ -128,11 +143,17 @@ impl Failure<'_> {
             Ok(found) => found,
             Err(instead) => return instead,
         };
-        let project = service.project.as_ref();
+        if plan.stopped.contains(&undo.path) {
+            let why = Obstacle::Inexact("someone has stopped it".to_owned());
+            return WayBack::Left(undo.path, Objection::Declined(why));
+        }
+        let (project, lead_name) = (service.project.as_ref(), undo.path.clone());
         let files = |one: &Ranked| Vec::from_iter(one.parts.iter().map(Change::name));
         let mut found = Recreation {
             all: vec![undo],
             plan,
+            first: None,
+            risks: risks_of(&lead.change, &lead_name).collect(),
             sources: files(lead).into_iter().collect(),
             is_of_compose: project.is_some(),
         };
@@ -146,25 +167,35 @@ impl Failure<'_> {
             // The search only follows what a failing service needs. Compose creates its clients after it.
             let later = || {
                 let since = earlier(lead.change.began_at, ONE_CHANGE_WITHIN);
-                self.history.change_since(&subject, since, self.host).filter(Change::is_significant)
+                let change = self.history.change_since(&subject, since, self.host)?;
+                let follows =
+                    service.needs.contains(&lead_name) && change.shares_new_word_with(&lead.change);
+                let is_same = change.is_part_of(&lead.change)
+                    || (change.has_other_image()
+                        && change.added.first() == lead.change.added.first());
+                (change.is_significant() && (is_same || follows)).then_some(change)
             };
             let is_of_same_up = |it: &Change| {
                 let apart = it.at.since(lead.change.at).max(lead.change.at.since(it.at));
                 it.subject != lead.change.subject && apart < ONE_UP_WITHIN
             };
             let change = suspect.map(|it| it.change.clone()).or_else(later).filter(is_of_same_up);
-            let Some(Ok((undo, plan))) =
-                change.map(|it| self.undo_of_container(&it, service, planner))
-            else {
+            let Some(change) = change else { continue };
+            let Ok((undo, plan)) = self.undo_of_container(&change, service, planner) else {
                 continue;
             };
+            if plan.stopped.contains(name) {
+                continue;
+            } else if !change.is_part_of(&lead.change) && !change.shares_new_word_with(&lead.change)
+            {
+                found.first = Some(lead_name.clone());
+            }
             found.all.push(undo);
+            found.risks.extend(risks_of(&change, name));
             found.sources.extend(suspect.into_iter().flat_map(|it| files(it)));
-            found.plan.effects.extend(plan.effects);
-            found.plan.starts.extend(plan.starts);
-            let places = Vec::from_iter(found.plan.kept_in.take().into_iter().chain(plan.kept_in));
-            found.plan.kept_in = (!places.is_empty()).then(|| places.join(" and "));
+            found.plan.merge(plan);
         }
+        found.plan.guests.retain(|name| found.all.iter().all(|it| it.path != *name));
         // Each check of the outage must offer the same undo.
         found.all.sort_by(|a, b| a.path.cmp(&b.path));
         match (found.all.len() > 1).then(|| planner(&found.all)) {

@@ -12,12 +12,16 @@ use crate::{
 };
 use protocol_types::text::counted;
 use sha2::{Digest, Sha256};
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, net::IpAddr};
 
 const IMAGE: &str = "image ";
 pub(crate) const VARIABLE: &str = "variable ";
 const DIGEST_BYTES: usize = 8;
 const VALUE_CHARACTERS_MAX: usize = 60;
+
+/// The options of the engine that give a container more rights, and those that take some away.
+const GRANTS: [&str; 5] = ["Privileged", "CapAdd", "Devices", "GroupAdd", "PublishAllPorts"];
+const LIMITS: [&str; 4] = ["CapDrop", "SecurityOpt", "ReadonlyRootfs", "User"];
 
 /// One side of the undo of a container. It travels as a [`State`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -62,7 +66,71 @@ fn parts(line: &str) -> (&str, &str) {
     image.or_else(|| line.split_once('=')).unwrap_or((line, ""))
 }
 
+/// The addresses of the host that lead to the container, such as `("127.0.0.1", "8081", "tcp")`.
+fn bindings(text: &str) -> impl Iterator<Item = (&str, &str, &str)> {
+    let ports = text.lines().filter_map(|it| it.strip_prefix("port ")?.split_once('='));
+    ports.flat_map(|(inner, all)| {
+        let (number, kind) = inner.split_once('/').unwrap_or((inner, "tcp"));
+        all.split(',').map(move |one| {
+            let (address, port) = one.rsplit_once(':').unwrap_or(("", one));
+            // The engine chooses a port that is not given.
+            (address, if port.is_empty() { number } else { port }, kind)
+        })
+    })
+}
+
 impl Change {
+    /// The ports that the earlier definition offers to the network, and the present one doesn't.
+    pub(crate) fn closed_ports(&self) -> BTreeSet<&str> {
+        let Some([before, after]) = &self.texts else { return BTreeSet::new() };
+        let is_local = |address: &str| address.parse().is_ok_and(|it: IpAddr| it.is_loopback());
+        let is_closed = |&(address, port, kind): &(&str, &str, &str)| {
+            !is_local(address)
+                && !bindings(after).any(|it| {
+                    (it.1, it.2) == (port, kind) && ["", "0.0.0.0", address].contains(&it.0)
+                })
+        };
+        bindings(before).filter(is_closed).map(|it| it.1).collect()
+    }
+
+    /// The options and mounts with which the earlier definition may have more rights on its host.
+    pub(crate) fn removed_rights(&self) -> BTreeSet<&str> {
+        fn name(line: &str) -> Option<&str> {
+            Some(parts(line).0.split_once(' ')?.1)
+        }
+        let grants = |line: &&str| {
+            let is_option = line.starts_with("option ");
+            (is_option
+                && (name(line).is_some_and(|it| GRANTS.contains(&it))
+                    || line.ends_with("=\"host\"")))
+                || (line.starts_with("mount ")
+                    && (line.contains(".sock") || self.added.contains(&format!("{line}:ro"))))
+        };
+        let limits = self.added.iter().filter(|it| it.starts_with("option "));
+        let limits = limits.filter_map(|it| name(it)).filter(|it| LIMITS.contains(it));
+        let granted = self.removed.iter().map(String::as_str).filter(grants);
+        granted.filter_map(name).chain(limits).collect()
+    }
+
+    /// Whether the `other` change has each of its lines, as when one edit has reached two containers.
+    pub(crate) fn is_part_of(&self, other: &Self) -> bool {
+        self.added.iter().all(|it| other.added.contains(it))
+            && self.removed.iter().all(|it| other.removed.contains(it))
+    }
+
+    /// Whether both have got the same new word, such as the port of a server and the address in its client.
+    pub(crate) fn shares_new_word_with(&self, other: &Self) -> bool {
+        fn new_words(change: &Change) -> BTreeSet<&str> {
+            let [old, new] = [&change.removed, &change.added].map(|lines| {
+                let words =
+                    lines.iter().flat_map(|it| parts(it).1.split(|c: char| !c.is_alphanumeric()));
+                BTreeSet::from_iter(words.filter(|it| it.len() > 1))
+            });
+            &new - &old
+        }
+        !new_words(self).is_disjoint(&new_words(other))
+    }
+
     pub(crate) fn has_other_image(&self) -> bool {
         self.added.iter().any(|it| it.starts_with(IMAGE))
     }

@@ -38,6 +38,10 @@ pub struct Plan {
     pub kept_in: Option<String>,
     /// The containers that a failed `up` has stopped, and has not started again.
     pub starts: BTreeSet<String>,
+    /// The containers that share the network or the processes of a replaced one, and so are replaced too.
+    pub guests: BTreeSet<String>,
+    /// The replaced containers that someone has stopped. They are not started.
+    pub stopped: BTreeSet<String>,
 }
 
 /// Why an undo is declined.
@@ -100,11 +104,26 @@ impl Plan {
     /// Its effects, and where the present version stays. Each sentence begins with `. `.
     pub(crate) fn sentences(&self) -> String {
         let place = self.kept_in.iter().map(|it| format!(". The present version stays in {it}"));
-        let starts = (!self.starts.is_empty()).then(|| {
-            let names = Vec::from_iter(self.starts.iter().cloned()).join(", ");
-            format!(". It also starts {names}, which stopped with that `up`")
-        });
-        self.summary().iter().map(|it| format!(". That {it}")).chain(starts).chain(place).collect()
+        let containers = [
+            ("It also starts ", &self.starts, ", which stopped with that `up`"),
+            ("It also replaces ", &self.guests, ", for the shared network or processes"),
+            ("It leaves ", &self.stopped, " stopped"),
+        ];
+        let containers =
+            containers.into_iter().filter(|it| !it.1.is_empty()).map(|(begin, all, end)| {
+                format!(". {begin}{}{end}", Vec::from_iter(all.iter().cloned()).join(", "))
+            });
+        let effects = self.summary().map(|it| format!(". That {it}"));
+        effects.into_iter().chain(containers).chain(place).collect()
+    }
+
+    /// Adds the plan of another container.
+    pub fn merge(&mut self, other: Self) {
+        self.effects.extend(other.effects);
+        self.starts.extend(other.starts);
+        self.guests.extend(other.guests);
+        self.stopped.extend(other.stopped);
+        self.kept_in = self.kept_in.take().or(other.kept_in);
     }
 
     /// Such as `removes new.py, and changes app.py`. `None` without any effect.

@@ -199,10 +199,8 @@ impl Failure<'_> {
         Findings {
             diagnosis,
             undo,
-            first: way_back.offer().and_then(|it| it.first.clone()),
-            needs_person: way_back
-                .offer()
-                .is_some_and(|it| it.first.is_some() || !it.risks.is_empty()),
+            first: way_back.first().cloned(),
+            needs_person: way_back.first().is_some() || way_back.has_risk(),
             service,
             basis,
             has_change,

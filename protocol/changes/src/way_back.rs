@@ -78,8 +78,21 @@ impl WayBack {
         Self::Left(path_of(one), if is_file { Objection::OtherCause } else { Objection::OfHost })
     }
 
-    pub(crate) const fn offer(&self) -> Option<&Offer> {
-        if let Self::Offered(offer) = self { Some(offer) } else { None }
+    /// The part that is tried alone, before the others.
+    pub(crate) fn first(&self) -> Option<&String> {
+        match self {
+            Self::Offered(offer) => offer.first.as_ref(),
+            Self::Containers(recreation) => recreation.first.as_ref(),
+            Self::None | Self::Release(..) | Self::ByHand(_) | Self::Left(..) => None,
+        }
+    }
+
+    pub(crate) fn has_risk(&self) -> bool {
+        match self {
+            Self::Offered(offer) => !offer.risks.is_empty(),
+            Self::Containers(recreation) => !recreation.risks.is_empty(),
+            Self::None | Self::Release(..) | Self::ByHand(_) | Self::Left(..) => false,
+        }
     }
 
     pub(crate) fn undo(&self) -> Vec<Undo> {

@@ -2,27 +2,20 @@
 //! images stay.
 
 use super::{
-    archives,
-    file_kinds::{has_other_secret, is_volatile},
-    replacement::{self, docker, wait_for},
+    archives, container_files,
+    file_kinds::has_other_secret,
+    replacement::{self, Replacement, docker, inspect, wait_for},
     store::Store,
 };
-use crate::managers::engines::{answers::Details, definition::Definition, service::has_manager};
+use crate::managers::engines::{
+    Container, answers::Details, definition::Definition, service::has_manager,
+};
 use protocol_changes::{
     State, Undo,
     internal::{ContainerVersion, Obstacle, Operation, Plan},
 };
 use serde_json::Value;
-use std::{collections::BTreeSet, io, path::Path};
-
-/// The temporary files of a container are kept in an image, up to this size.
-const KEPT_BYTES_MAX: u64 = 256 << 20;
-
-fn container(undo: &Undo) -> io::Result<Details> {
-    let [details]: [Details; 1] =
-        serde_json::from_str(&docker(&["container", "inspect", &undo.path])?)?;
-    Ok(details)
-}
+use std::{io, path::Path};
 
 fn version(state: Option<&State>) -> io::Result<ContainerVersion<'_>> {
     Ok(state.and_then(ContainerVersion::of).ok_or(io::ErrorKind::InvalidData)?)
@@ -35,9 +28,12 @@ fn id_of(image: &str) -> io::Result<String> {
 /// The name of its image, or the ID if that name now stands for another one. Fails if it is not at hand.
 fn reference(state: Option<&State>) -> io::Result<String> {
     let ContainerVersion { image, image_id, .. } = version(state)?;
-    let whole = id_of(&format!("sha256:{image_id}"))
-        .map_err(|_missing| io::Error::other(Obstacle::RemovedImage))?;
-    Ok(if id_of(image).is_ok_and(|it| it == whole) { image.to_owned() } else { whole })
+    name_or_id(image, &format!("sha256:{image_id}"))
+}
+
+fn name_or_id(name: &str, id: &str) -> io::Result<String> {
+    let whole = id_of(id).map_err(|_missing| io::Error::other(Obstacle::RemovedImage))?;
+    Ok(if id_of(name).is_ok_and(|it| it == whole) { name.to_owned() } else { whole })
 }
 
 fn settings_of(image: &str) -> io::Result<Value> {
@@ -50,60 +46,33 @@ fn settings_of(image: &str) -> io::Result<Value> {
     ])?)?)
 }
 
+fn recorded(store: &Store, version: ContainerVersion<'_>) -> Option<Definition> {
+    Definition::parse(str::from_utf8(&store.copy(version.definition?.1)?).ok()?)
+}
+
 /// The present definition, and the one that the undo brings back. Release 0.4.0 has recorded only the image.
 fn definitions(store: &Store, undo: &Undo) -> io::Result<[Definition; 2]> {
     let (present, good) = (wait_for(Definition::read(&undo.path))?, version(undo.good.as_ref())?);
     let earlier = match good.definition {
-        Some((_, hash)) => {
-            let text = store.copy(hash).and_then(|it| Definition::parse(str::from_utf8(&it).ok()?));
-            text.ok_or_else(|| io::Error::other("its earlier definition is lost"))?
-        }
+        Some(_) => recorded(store, good)
+            .ok_or_else(|| io::Error::other("its earlier definition is lost"))?,
         None => {
             let image = [good.image.to_owned(), id_of(&reference(undo.good.as_ref())?)?];
             present.clone().with_image(image, &settings_of(&present.image_id)?)
         }
     };
+    let earlier = earlier.in_place_of(&present, |id| replacement::field(id, "Id").is_some());
     Ok([present, earlier])
 }
 
 /// Whether the container has the definition that the undo replaces. This call blocks.
-pub(super) fn is_unchanged(undo: &Undo) -> bool {
+pub(super) fn is_unchanged(store: &Store, undo: &Undo) -> bool {
     let found =
         wait_for(Definition::read(&undo.path)).ok().zip(version(undo.replaced.as_ref()).ok());
-    found.is_some_and(|(present, replaced)| replaced.is_described_by(&present.text()))
-}
-
-/// All that the container has written outside its volumes. A new one would lack it.
-fn written_by(undo: &Undo, details: &Details) -> io::Result<Plan> {
-    let mut plan =
-        written_in(&docker(&["diff", &undo.path])?, &Vec::from_iter(details.mount_points()));
-    plan.kept_in = (!plan.effects.is_empty()).then(|| format!("the image {}", kept_as(details)));
-    Ok(plan)
-}
-
-fn kept_as(details: &Details) -> String {
-    format!("hearten-undone:{:.12}", details.id)
-}
-
-fn written_in(diff: &str, mounts: &[&str]) -> Plan {
-    let (mut plan, lines) = (Plan::default(), || diff.lines().filter_map(|it| it.split_once(' ')));
-    // A folder is listed for each change below it.
-    let above = lines().flat_map(|(_, path)| Path::new(path).ancestors().skip(1));
-    let above =
-        BTreeSet::from_iter(above.chain(mounts.iter().flat_map(|it| Path::new(it).ancestors())));
-    for (kind, name) in lines().filter(|(kind, it)| *kind != "D" && !above.contains(Path::new(it)))
-    {
-        let path = Path::new(name);
-        let is_temporary = is_volatile(path)
-            || ["/var/cache", "/var/log"].iter().any(|it| path.starts_with(it))
-            || path.iter().any(|part| part == "__pycache__" || part == ".cache");
-        plan.add(
-            if kind == "A" { Operation::Remove } else { Operation::Change },
-            name,
-            !is_temporary,
-        );
-    }
-    plan
+    found.is_some_and(|(present, replaced)| {
+        replaced.is_described_by(&present.text())
+            || recorded(store, replaced).is_some_and(|it| it.is_like(&present))
+    })
 }
 
 /// Data must stay where the service finds it. An empty folder has none.
@@ -129,40 +98,104 @@ fn add_mounts(plan: &mut Plan, [present, earlier]: &[Definition; 2]) -> io::Resu
     }
 }
 
-fn stopped_clients(details: &Details) -> io::Result<BTreeSet<String>> {
-    let Some(project) = details.project() else { return Ok(BTreeSet::new()) };
-    let filter = format!("--filter=label=com.docker.compose.project={project}");
-    let names = docker(&["ps", "--all", "--format={{.Names}}", &filter])?;
-    let words = Vec::from_iter(["container", "inspect"].into_iter().chain(names.lines()));
-    let all: Vec<Details> = serde_json::from_str(&docker(&words)?)?;
-    let stopped = names.lines().zip(all).filter(|(_, it)| it.was_stopped_for(details));
-    Ok(stopped.map(|(name, _)| name.to_owned()).collect())
+fn other_containers(details: &Details) -> io::Result<Vec<Details>> {
+    let ids = docker(&["ps", "--all", "--quiet"])?;
+    let words = Vec::from_iter(["container", "inspect"].into_iter().chain(ids.lines()));
+    let mut all: Vec<Details> = serde_json::from_str(&docker(&words)?)?;
+    all.retain(|it| it.id != details.id);
+    Ok(all)
+}
+
+/// Whether it must not be started: someone has stopped it, or it is a job that is done.
+fn is_at_rest(details: &Details) -> io::Result<bool> {
+    if details.state.status != "exited" || details.has_failed_start() {
+        return Ok(details.is_left_stopped());
+    }
+    let container = wait_for(Container::find(details.name(), None))?;
+    // The engine would have started it again after any other end.
+    Ok(details.is_always_restarted()
+        || wait_for(container.events(details.state.times()[0]))?
+            .iter()
+            .any(|it| it.action == "stop")
+        || (details.state.exit_code == 0 && wait_for(container.is_awaited())?))
+}
+
+/// All that a new container would lack, apart from the files that it gets.
+fn losses(written: Plan, one: &Replacement) -> Plan {
+    let effects = written.effects.into_iter().filter(|it| !one.injected.contains(&it.path));
+    Plan { effects: effects.collect(), ..Plan::default() }
+}
+
+/// The replacement of one container, and its plan.
+fn prepare(
+    store: &Store,
+    old: &Details,
+    (definition, image): (Definition, String),
+    stays_stopped: bool,
+) -> io::Result<(Replacement, Plan)> {
+    if has_manager(old) || old.host_config.auto_remove {
+        return Err(io::Error::other("another program creates and removes it"));
+    } else if old.state.status == "paused" {
+        return Err(io::Error::other("someone has paused it"));
+    }
+    let written = container_files::written_by(old)?;
+    let injected = container_files::injected_into(old, &written)?;
+    if let Some(path) = injected.iter().find(|it| !definition.can_take(it)) {
+        return Err(io::Error::other(format!("the new container would have no place for {path}")));
+    }
+    let one = Replacement { old: old.clone(), definition, image, injected, stays_stopped };
+    let (mut plan, folder) = (losses(written, &one), store.folder_of_containers());
+    plan.stopped.extend(stays_stopped.then(|| old.name().to_owned()));
+    if !plan.effects.is_empty() && plan.effects.iter().all(|it| !it.is_data) {
+        container_files::check_room(old, &folder)?;
+        plan.kept_in = Some(folder.display().to_string());
+    }
+    Ok((one, plan))
+}
+
+/// The replacements of the container and of its guests, and the plan for all of them.
+fn prepare_all(store: &Store, undo: &Undo) -> io::Result<(Replacement, Vec<Replacement>, Plan)> {
+    let (details, both) = (inspect(&undo.path)?, definitions(store, undo)?);
+    let earlier = (both[1].clone(), reference(undo.good.as_ref())?);
+    let (owner, mut plan) = prepare(store, &details, earlier, is_at_rest(&details)?)?;
+    add_mounts(&mut plan, &both)?;
+    let (others, mut guests) = (other_containers(&details)?, Vec::new());
+    for guest in others.iter().filter(|it| it.is_guest_of(&details)) {
+        let prepared = || {
+            if others.iter().any(|it| it.is_guest_of(guest)) {
+                return Err(io::Error::other("others use its own"));
+            }
+            let present = wait_for(Definition::read(&guest.id))?;
+            let image = name_or_id(&present.image, &present.image_id)?;
+            // One that has ended may be a job, and has no change that an undo would cure.
+            let has_ended = guest.state.status == "exited" && !guest.has_failed_start();
+            let stays_stopped = owner.stays_stopped || has_ended || guest.is_left_stopped();
+            prepare(
+                store,
+                guest,
+                (present.clone().in_place_of(&present, |_| true), image),
+                stays_stopped,
+            )
+        };
+        let (one, part) = prepared().map_err(|why| {
+            io::Error::other(format!("{} shares its network or processes, and {why}", guest.name()))
+        })?;
+        plan.merge(part);
+        plan.guests.insert(guest.name().to_owned());
+        guests.push(one);
+    }
+    let started = guests.iter().chain([&owner]).filter(|it| !it.stays_stopped);
+    let clients = Details::waiting_for(started.map(|it| &it.old).collect(), &others);
+    plan.starts = clients.into_iter().map(|it| it.name().to_owned()).collect();
+    plan.stopped.retain(|it| !plan.starts.contains(it));
+    Ok((owner, guests, plan))
 }
 
 /// This call blocks.
 pub(super) fn plan(store: &Store, undo: &Undo) -> io::Result<Plan> {
-    let (details, refuse) = (container(undo)?, |why: &str| Err(io::Error::other(why)));
-    if has_manager(&details) || details.host_config.auto_remove {
-        return refuse("another program creates and removes it");
-    }
-    let (mut plan, both) = (written_by(undo, &details)?, definitions(store, undo)?);
-    add_mounts(&mut plan, &both)?;
+    let (Replacement { old: details, .. }, _, plan) = prepare_all(store, undo)?;
     if plan.effects.iter().any(|it| it.is_data) {
         return Ok(plan);
-    }
-    // They know it by its ID.
-    let all = docker(&["ps", "--all", "--quiet"])?;
-    let format =
-        "--format={{.HostConfig.NetworkMode}} {{.HostConfig.PidMode}} {{.HostConfig.IpcMode}}";
-    if docker(&Vec::from_iter(["container", "inspect", format].into_iter().chain(all.lines())))?
-        .contains(&details.id)
-    {
-        return refuse("another container shares its network or its processes");
-    }
-    let size =
-        docker(&["container", "inspect", "--size", "--format={{json .SizeRw}}", &undo.path])?;
-    if size.trim().parse().is_ok_and(|bytes: u64| bytes > KEPT_BYTES_MAX) {
-        return refuse("its temporary files are too large to keep");
     }
     let both = [settings_of(&reference(undo.good.as_ref())?)?, settings_of(&details.image)?];
     let [earlier, present] = both.each_ref().map(|it| {
@@ -170,9 +203,9 @@ pub(super) fn plan(store: &Store, undo: &Undo) -> io::Result<Plan> {
             .join("\n")
     });
     if has_other_secret(".env", [&earlier, &present]) {
-        return refuse("the image has another password");
+        return Err(io::Error::other("the image has another password"));
     }
-    Ok(Plan { starts: stopped_clients(&details)?, ..plan })
+    Ok(plan)
 }
 
 /// This call blocks.
@@ -206,20 +239,25 @@ fn with_files_of(
 
 /// This call blocks.
 pub(super) fn replace(store: &Store, undo: &Undo) -> io::Result<()> {
-    let (details, image) = (container(undo)?, reference(undo.good.as_ref())?);
-    let both = definitions(store, undo)?;
+    let ((owner, guests, plan), both) = (prepare_all(store, undo)?, definitions(store, undo)?);
+    let without_loss = |plan: Plan| {
+        plan.without_loss(&Default::default()).map_err(|why| io::Error::other(why.to_string()))
+    };
     // A program can write until its end, and some save their data only then.
     let keep = || {
-        let mut plan = written_by(undo, &details)?;
-        add_mounts(&mut plan, &both)?;
-        let plan = plan
-            .without_loss(&Default::default())
-            .map_err(|why| io::Error::other(why.to_string()))?;
-        plan.kept_in.map_or(Ok(()), |_| replacement::commit(&details.id, &kept_as(&details)))
+        let mut mounts = Plan::default();
+        add_mounts(&mut mounts, &both)?;
+        without_loss(mounts)?;
+        for one in guests.iter().chain([&owner]) {
+            let lost = without_loss(losses(container_files::written_by(&one.old)?, one))?;
+            if !lost.effects.is_empty() {
+                container_files::keep(&one.old, &lost, &store.folder_of_containers())?;
+            }
+        }
+        Ok(())
     };
-    let clients = stopped_clients(&details)?;
-    replacement::replace(store, (&undo.path, &details), keep, (&both[1], &image))?;
-    clients.iter().try_for_each(|name| replacement::act(&["start", name]))
+    replacement::replace(store, (&owner, &guests), keep)?;
+    plan.starts.iter().try_for_each(|name| replacement::act(&["start", name]))
 }
 
 #[cfg(test)]
@@ -241,20 +279,5 @@ mod tests {
         assert_eq!(loses_data(), Some(true));
         drop(old);
         assert_eq!(loses_data(), None);
-    }
-
-    #[test]
-    fn changed_file_is_data_but_a_mount_and_a_temporary_file_are_not() {
-        let diff = "C /app\nC /app/orders.db\nA /app/cached-orders\nA /data\nA /database\nC /run\nA /run/a.pid\nD /old";
-        let effects = written_in(diff, &["/database/files"]).effects;
-        assert_eq!(
-            Vec::from_iter(effects.iter().map(|it| (it.path.as_str(), it.is_data))),
-            [
-                ("/app/cached-orders", true),
-                ("/data", true),
-                ("/run/a.pid", false),
-                ("/app/orders.db", true)
-            ]
-        );
     }
 }

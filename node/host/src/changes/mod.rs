@@ -16,7 +16,7 @@
 //!   `odd_entries` remembers the owners that a `chown -R` would hide, and `renames` gives a file its name back.
 //! - `coverage` says in advance what could go back.
 //!   `release_link`, `checkout`, `packages` and `images` take a release back, and `archives` compares the last two.
-//!   `replacement` swaps a container, and `package_keeper` keeps the `package_files` for dpkg.
+//!   `replacement` swaps a container, `container_files` sorts what that has written, and `package_keeper` keeps the `package_files` for dpkg.
 //! - `updates` asks apt and dnf what they would install, and keeps held versions from unattended-upgrades.
 //!   `loaded_code` says whether the services run the new versions.
 //! - `unloaded` finds what the next start of a service would load for the first time.
@@ -31,6 +31,7 @@ mod archives;
 mod attributes;
 mod checkout;
 mod compose_files;
+mod container_files;
 pub(crate) mod contract;
 pub(crate) mod coverage;
 pub(crate) mod description;
@@ -512,8 +513,9 @@ impl Changes {
 
     /// The first of these paths that no longer has the version which the undo replaces.
     pub async fn changed_again(&self, all: &[Undo]) -> Result<Option<String>, String> {
-        let all = all.to_vec();
-        let found = run_blocking(move || all.into_iter().find(|undo| !restore::is_unchanged(undo)));
+        let (store, all) = (self.store.clone(), all.to_vec());
+        let found =
+            run_blocking(move || all.into_iter().find(|undo| !restore::is_unchanged(&store, undo)));
         Ok(found.await.map_err(|error| error.to_string())?.map(|undo| undo.path))
     }
 

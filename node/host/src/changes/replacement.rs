@@ -1,4 +1,5 @@
-//! Swaps a container of Docker for a new one with its name.
+//! Swaps a container of Docker for a new one with its name, together with its guests. Those use its network or
+//! its processes, and know it by its ID.
 //!
 //! The old one is only removed when the new one is complete. A note in the store lets the next agent finish the swap, or
 //! bring the old one back.
@@ -7,12 +8,14 @@ use super::{
     access::Writer,
     store::{REPLACING, Store},
 };
-use crate::managers::engines::{ContainerError, answers::Details, definition::Definition};
+use crate::managers::engines::{
+    ContainerError, answers::Details, definition::Definition, injected,
+};
 use serde::{Deserialize, Serialize};
-use std::{io, time::Duration};
+use std::{collections::BTreeSet, io, time::Duration};
 
 const ASK_SECONDS: u32 = 20;
-const ACT_SECONDS: u32 = 300;
+pub(super) const ACT_SECONDS: u32 = 300;
 
 #[derive(Debug, Serialize, Deserialize)]
 struct Swap {
@@ -20,6 +23,22 @@ struct Swap {
     old_id: String,
     old_has_run: bool,
     is_created: bool,
+    #[serde(default)]
+    stays_stopped: bool,
+    #[serde(default)]
+    guests: Vec<Self>,
+}
+
+/// One container, and the one that takes its place.
+#[derive(Debug)]
+pub(super) struct Replacement {
+    pub(super) old: Details,
+    pub(super) definition: Definition,
+    /// The name or the ID of the new one's image.
+    pub(super) image: String,
+    /// The files that go from the old one into the new one.
+    pub(super) injected: BTreeSet<String>,
+    pub(super) stays_stopped: bool,
 }
 
 /// This call blocks.
@@ -29,6 +48,13 @@ pub(super) fn docker(words: &[&str]) -> io::Result<String> {
 
 pub(super) fn act(words: &[&str]) -> io::Result<()> {
     Writer::Agent.output(ACT_SECONDS, &[&["docker"], words].concat()).map(drop)
+}
+
+/// This call blocks.
+pub(super) fn inspect(container: &str) -> io::Result<Details> {
+    let [details]: [Details; 1] =
+        serde_json::from_str(&docker(&["container", "inspect", container])?)?;
+    Ok(details)
 }
 
 /// Only for a thread of `run_blocking`.
@@ -41,48 +67,78 @@ pub(super) fn wait_for<T>(
     runtime.block_on(limited)?.map_err(io::Error::other)
 }
 
-/// This call blocks.
-pub(super) fn commit(id: &str, image: &str) -> io::Result<()> {
-    act(&["commit", id, image])
-}
-
-/// `keep` runs when the old one has stopped, and can still refuse. This call blocks.
+/// `keep` runs when the old ones have stopped, and can still refuse. This call blocks.
 pub(super) fn replace(
     store: &Store,
-    (name, old): (&str, &Details),
+    (owner, guests): (&Replacement, &[Replacement]),
     keep: impl FnOnce() -> io::Result<()>,
-    (definition, image): (&Definition, &str),
 ) -> io::Result<()> {
-    let old_has_run = ["running", "restarting"].contains(&old.state.status.as_str());
-    let mut swap =
-        Swap { name: name.to_owned(), old_id: old.id.clone(), old_has_run, is_created: false };
+    let mut swap = Swap { guests: guests.iter().map(Swap::of).collect(), ..Swap::of(owner) };
     store.save(REPLACING, &Some(&swap))?;
-    let created = act(&["stop", &old.id]).and_then(|()| keep()).and_then(|()| {
-        docker(&["rename", &old.id, &format!("{name}-undone-{:.12}", old.id)])?;
-        wait_for(definition.create(name, image))?;
+    let stopped = guests.iter().chain([owner]).try_for_each(|it| act(&["stop", &it.old.id]));
+    let created = stopped.and_then(|()| keep()).and_then(|()| {
+        let id = owner.create(&owner.definition)?;
+        for guest in guests {
+            let is_replaced = |it: &str| it == owner.old.id || it == owner.old.name();
+            let definition = guest.definition.clone();
+            guest.create(&definition.with_owners(|_, it| is_replaced(it).then(|| id.clone())))?;
+        }
         swap.is_created = true;
         store.save(REPLACING, &Some(&swap))
     });
     created.and(finish(store))
 }
 
+impl Replacement {
+    /// Returns the ID of the new one.
+    fn create(&self, definition: &Definition) -> io::Result<String> {
+        let (name, old) = (self.old.name(), self.old.id.as_str());
+        docker(&["rename", old, &format!("{name}-undone-{old:.12}")])?;
+        wait_for(definition.create(name, &self.image, self.stays_stopped))?;
+        let new = inspect(name)?.id;
+        self.injected.iter().try_for_each(|path| wait_for(injected::copy(path, [old, &new])))?;
+        Ok(new)
+    }
+}
+
 /// Ends the swap in the store, if there is one. This call blocks.
 pub(super) fn finish(store: &Store) -> io::Result<()> {
     let Some(swap) = store.load::<Option<Swap>>(REPLACING) else { return Ok(()) };
-    let ended = if swap.is_created { swap.start_new() } else { swap.bring_back() };
+    let end = if swap.is_created { Swap::start_new } else { Swap::bring_back };
+    // A failure of one must not leave the others halfway.
+    let ended = swap.guests.iter().map(end).fold(end(&swap), Result::and);
     ended.and(store.remove(REPLACING))
 }
 
 /// `None` if there is no such container.
-fn field(container: &str, name: &str) -> Option<String> {
+pub(super) fn field(container: &str, name: &str) -> Option<String> {
     let found = docker(&["container", "inspect", &format!("--format={{{{.{name}}}}}"), container]);
     Some(found.ok()?.trim().to_owned())
 }
 
 impl Swap {
+    fn of(one: &Replacement) -> Self {
+        Self {
+            name: one.old.name().to_owned(),
+            old_id: one.old.id.clone(),
+            old_has_run: ["running", "restarting"].contains(&one.old.state.status.as_str()),
+            is_created: false,
+            stays_stopped: one.stays_stopped,
+            guests: Vec::new(),
+        }
+    }
+
     fn start_new(&self) -> io::Result<()> {
         let removed = field(&self.old_id, "Id").map_or(Ok(()), |id| act(&["rm", &id]));
-        act(&["start", &self.name]).and(removed)
+        if self.stays_stopped {
+            return removed;
+        }
+        // A guest can't start while its owner is down. The undo of that owner starts it.
+        let is_down = |owner: &str| inspect(owner).is_ok_and(|it| !it.runs());
+        match act(&["start", &self.name]) {
+            Err(_) if inspect(&self.name)?.owners().any(is_down) => removed,
+            started => started.and(removed),
+        }
     }
 
     /// Its stop may still be under way.
@@ -99,5 +155,17 @@ impl Swap {
             docker(&["rename", &self.old_id, &self.name])?;
         }
         if self.old_has_run { act(&["start", &self.old_id]) } else { Ok(()) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn swap_of_release_0_5_0_is_finished_with_a_start() {
+        let stored = r#"{"name":"app","old_id":"3f","old_has_run":true,"is_created":true}"#;
+        let swap: Swap = serde_json::from_str(stored).unwrap();
+        assert!(swap.is_created && !swap.stays_stopped && swap.guests.is_empty());
     }
 }

@@ -47,13 +47,13 @@ fn open_in_place(undo: &Undo) -> io::Result<(File, Writer)> {
 }
 
 /// Whether the path has the version that the undo replaces. This call blocks.
-pub(super) fn is_unchanged(undo: &Undo) -> bool {
+pub(super) fn is_unchanged(store: &Store, undo: &Undo) -> bool {
     if other_path(undo).is_some() {
         return renames::is_due(undo);
     } else if undo.kind() == Some(Kind::Package) {
         return packages::is_unchanged(undo);
     } else if undo.kind() == Some(Kind::Image) {
-        return images::is_unchanged(undo);
+        return images::is_unchanged(store, undo);
     }
     let (path, expected) = (Path::new(&undo.path), undo.replaced.as_ref().map(comparable));
     let has_content = expected.as_ref().is_some_and(|state| !state.content.is_empty());
@@ -79,10 +79,10 @@ pub(super) fn compare_passwords(store: &Store, undo: &Undo) -> io::Result<()> {
 pub(super) fn all(store: &Store, all: &[Undo]) -> (usize, Option<String>) {
     let failure = all.iter().enumerate().find_map(|(done, undo)| {
         let was_due =
-            matches!(undo.kind(), Some(Kind::Package | Kind::Image)) && is_unchanged(undo);
+            matches!(undo.kind(), Some(Kind::Package | Kind::Image)) && is_unchanged(store, undo);
         let error = one(store, undo, all).err()?;
         // A package whose script has failed is unpacked anyway, and a container that can't start is created.
-        let is_half_done = was_due && is_unchanged(&undo.reversed());
+        let is_half_done = was_due && is_unchanged(store, &undo.reversed());
         let is_sibling =
             |it: &&Undo| undo.kind() == Some(Kind::Package) && it.kind() == undo.kind();
         let siblings = all[done + 1..].iter().take_while(is_sibling).count();
@@ -95,8 +95,9 @@ pub(super) fn all(store: &Store, all: &[Undo]) -> (usize, Option<String>) {
 /// The first one takes its siblings along. After a failure, only some of them may have to be put back.
 fn package(store: &Store, undo: &Undo, all: &[Undo]) -> io::Result<()> {
     let mut all = all.iter().filter(|it| it.kind() == Some(Kind::Package));
-    let (due, others): (Vec<Undo>, Vec<Undo>) = all.clone().cloned().partition(is_unchanged);
-    if !others.iter().all(|it| is_unchanged(&it.reversed()))
+    let (due, others): (Vec<Undo>, Vec<Undo>) =
+        all.clone().cloned().partition(|it| is_unchanged(store, it));
+    if !others.iter().all(|it| is_unchanged(store, &it.reversed()))
         || (due.is_empty() && all.next() == Some(undo))
     {
         return Err(io::Error::other("it has changed again"));
@@ -116,8 +117,13 @@ fn one(store: &Store, undo: &Undo, all: &[Undo]) -> io::Result<()> {
     let content =
         if undo.keeps_content() { Some(Vec::new()) } else { store.content(undo.good.as_ref()) };
     let content = content.ok_or_else(|| io::Error::other("its copy is lost"))?;
-    let check =
-        || if is_unchanged(undo) { Ok(()) } else { Err(io::Error::other("it has changed again")) };
+    let check = || {
+        if is_unchanged(store, undo) {
+            Ok(())
+        } else {
+            Err(io::Error::other("it has changed again"))
+        }
+    };
     // Data can come at any moment, also before a useless undo is put back.
     let is_release_link = undo.kind() == Some(Kind::Link) && path.is_dir();
     if is_release_link || matches!(undo.kind(), Some(Kind::Image | Kind::Commit)) {

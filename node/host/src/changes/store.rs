@@ -83,6 +83,11 @@ impl Store {
         self.0.with_file_name("packages")
     }
 
+    /// For the temporary files of replaced containers. It has a separate size limit too.
+    pub(super) fn folder_of_containers(&self) -> PathBuf {
+        self.0.with_file_name("containers")
+    }
+
     pub(super) fn read<T: DeserializeOwned>(&self, name: &str) -> anyhow::Result<Option<T>> {
         let Some(bytes) = read_if_present(&self.0.join(name))? else { return Ok(None) };
         let Stored { version, value } = serde_json::from_slice(&bytes)?;

@@ -100,6 +100,90 @@ fn client_of_the_same_up_goes_back_although_the_search_has_not_met_it() {
     }
 }
 
+/// One `up` changes `app`, which fails, and `worker`. Each pair has their further lines before and after it.
+fn after_up_with(app: [&str; 2], worker: [&str; 2]) -> Server {
+    let mut server = after_up(&[]);
+    for (name, [old, new], second) in [("worker", worker, 9_998), ("app", app, 9_999)] {
+        server.history.forget(&Subject::Container(name.to_owned()));
+        for (lines, second) in [(old, 0), (new, second)] {
+            let text = format!("image {name}:1 aa\n{lines}\n# {{}}");
+            server.write(&format!("container:{name}"), &text, second);
+        }
+    }
+    server
+}
+
+const TYPO: [&str; 2] = ["variable PORT=7000", "variable PORT=7001"];
+const CLOSED_PORT: [&str; 2] = ["port 8000/tcp=8081", "port 8000/tcp=127.0.0.1:8081"];
+
+#[test]
+fn container_that_the_failure_does_not_need_only_goes_back_with_the_same_change() {
+    for (worker, expected) in [
+        (CLOSED_PORT, &["app"][..]),
+        (TYPO, &["app", "worker"]),
+        (["variable API=app:7000", "variable API=app:7001"], &["app", "worker"]),
+    ] {
+        let mut server = after_up_with(TYPO, worker);
+        server.services.get_mut("worker").unwrap().needs.insert("app".to_owned());
+        server.involved.truncate(1);
+        assert_eq!(server.undone(), expected);
+        assert!(!server.findings().needs_person);
+    }
+}
+
+#[test]
+fn needed_container_with_another_change_is_spared_if_the_first_undo_helps() {
+    let findings = after_up_with(TYPO, CLOSED_PORT).findings();
+    let expected =
+        "An undo would open port 8081 of worker to the network again, and create app anew";
+    assert!(findings.diagnosis.hint.starts_with(expected), "{findings:?}");
+    assert_eq!((findings.first.as_deref(), findings.undo.len()), (Some("app"), 2));
+}
+
+#[test]
+fn wider_access_is_named_and_needs_a_person() {
+    for (change, risk) in [
+        (CLOSED_PORT, "open port 8081 of app to the network again, and "),
+        (["port 53/udp=53", "port 53/tcp=53"], "open port 53 of app to the network again, and "),
+        (
+            ["port 80/tcp=:::80", "port 80/tcp=::1:80"],
+            "open port 80 of app to the network again, and ",
+        ),
+        (
+            ["option Privileged=true", "option User=\"7\""],
+            "give app its earlier rights (Privileged, User), and ",
+        ),
+        (["mount /etc=/etc", "mount /etc=/etc:ro"], "give app its earlier rights (/etc), and "),
+        (
+            ["option PidMode=\"host\"", "option Init=true"],
+            "give app its earlier rights (PidMode), and ",
+        ),
+        ([CLOSED_PORT[1], CLOSED_PORT[0]], ""),
+        (["port 8000/tcp=80", "port 8001/tcp=80"], ""),
+        (["port 80/tcp=10.0.0.1:80", "port 80/tcp=80"], ""),
+        (["option User=\"7\"", "option Privileged=true"], ""),
+    ] {
+        let Findings { diagnosis, needs_person, .. } =
+            after_up_with(change, [TYPO[0]; 2]).findings();
+        assert!(
+            diagnosis.hint.starts_with(&format!("An undo would {risk}create app")),
+            "{diagnosis:?}"
+        );
+        assert_eq!(needs_person, !risk.is_empty(), "{change:?}");
+    }
+}
+
+#[test]
+fn stopped_container_is_left_alone() {
+    for (stopped, expected) in [("worker", &["app"][..]), ("app", &[])] {
+        let plan = |_: &[Undo]| {
+            Ok(plan::Plan { stopped: [stopped.to_owned()].into(), ..Default::default() })
+        };
+        let found = after_up_with(TYPO, TYPO).failure(|it| ranking::findings_with_plans(it, &plan));
+        assert_eq!(Vec::from_iter(found.undo.iter().map(|it| &it.path)), expected);
+    }
+}
+
 #[test]
 fn new_password_stays_but_a_misspelled_key_goes_back() {
     for (edit, is_undone) in [

@@ -70,6 +70,55 @@ def compose_wrong_variable(scene, host):
     return message
 
 
+def add_tunnel(host, seconds):
+    """With a wrong variable, it ends after so many seconds."""
+    host.run("""cd /srv/store; sed -i 's|//app:|//tunnel:|' nginx.conf; sed -i '/^  app:/,$d' compose.yaml
+        echo TUNNEL_MTU=1400 >>.env""")
+    guest = "image: tools, restart: always, init: true, network_mode: 'service:tunnel', command: [busybox, sh, -c, *page]"
+    host.run("cat >>/srv/store/compose.yaml", input=f"""  tunnel: {{image: tools, restart: always, init: true, mac_address: '0a:00:00:00:00:07',
+    environment: [MTU=$TUNNEL_MTU], labels: {{page: &page 'echo Welcome >/tmp/index.html; exec busybox httpd -f -h /tmp -p $$PORT'}},
+    command: [busybox, sh, -c, 'busybox test $$MTU = 1400 && exec busybox sleep 9999; busybox sleep {seconds}; exit 1']}}
+  app: {{{guest}, environment: [PORT=$PORT],
+    secrets: [{{source: db, uid: '33', gid: '33', mode: 0400}}], configs: [{{source: motto, target: /etc/motto}}]}}
+  wiki: {{{guest}, environment: [PORT=7100]}}
+  worker: {{{guest}, environment: [PORT=7200]}}
+secrets: {{db: {{environment: DB_PASSWORD}}}}
+configs: {{motto: {{content: Quince}}}}
+""")
+
+
+def undo_of_tunnel(scene, host, seconds, afterward):
+    """The container whose network others use gets a wrong variable. They must return with it, whole."""
+    project(scene, host, lambda host: add_tunnel(host, seconds))
+    whole = """docker exec store-app-1 busybox sh -c 'busybox cat /run/secrets/db /etc/motto /sys/class/net/eth0/address
+        busybox stat -c %u:%g:%a /run/secrets/db; busybox wget -qO- 127.0.0.1:7100'; docker images -qa; docker ps -aq | wc -l"""
+    before = host.run(whole)
+    host.attempt(f"sed -i s/MTU=1400/MTU=140/ /srv/store/.env; {UP}; {afterward}")
+    message = scene.reports(Unit(host, "store"), "store-tunnel-1", UNDO, seconds=240)
+    host.run(re.search(UNDO, message)[1])
+    if not happens(lambda: host.succeeds(VISIT) and scene.messages("^ops over: "), 120):
+        raise Missed(f"not restored: {scene.messages()} {host.run('docker ps -a')}")
+    if (after := host.attempt(whole).stdout) != before:
+        raise Harm(f"the undo has changed {before!r} to {after!r}")
+    if host.succeeds("grep -r fig-tree /var/lib/hearten/containers"):
+        raise Harm("the secret lies among the temporary files")
+    return message
+
+
+def compose_shared_network(scene, host):
+    """The `up` works, and someone stops one of the containers in the shared network. That one stays stopped."""
+    message = undo_of_tunnel(scene, host, 8, "docker compose stop -t 1 worker")
+    if happens(lambda: host.run("docker ps -qf name=worker"), 30):
+        raise Harm("the stopped container was started")
+    host.run("docker start store-worker-1")
+    return message
+
+
+def compose_shared_network_fails(scene, host):
+    """The `up` fails, and leaves the proxy down, which only needs the tunnel through the application."""
+    return undo_of_tunnel(scene, host, 0, "true")
+
+
 def compose_port_from_a_typo(scene, host):
     """The application moves to a port below 1024, and stays there for minutes. Its undo lasts, and causes no further alarm."""
     project(scene, host)
@@ -294,7 +343,7 @@ def compose_down(scene, host):
     host.run("cd /srv/store; docker compose down -t 1")
     happens(scene.problems, 500)
     scene.has_been_quiet()
-    message = scene.reports(Unit(host, "store"), "was removed", "compose.yaml up -d", seconds=STOP_GRACE - 500)
+    message = scene.reports(Unit(host, "store"), "was removed", "compose.yaml up -d --no-recreate`", seconds=STOP_GRACE - 500)
     happens(lambda: len(scene.problems()) > 1, 30)
     if len(scene.problems()) > 1 or re.search(APPROVAL, message) or host.run("docker ps -aq"):
         raise FalseAlarm(str(scene.messages()))

@@ -44,10 +44,10 @@ def image_saves_data_at_its_stop(scene, host):
 
 
 def image_saves_a_temporary_file(scene, host):
-    """The undo goes on, and keeps that file in an image."""
+    """The undo goes on, and keeps that file in an archive."""
     saves_at_its_stop(scene, host, "/tmp/session")
     expect(lambda: scene.messages("^ops over: ") and host.succeeds(VISIT), scene.messages)
-    host.run("docker run --network none $(docker images -q hearten-undone) /busybox grep order /tmp/session")
+    host.run("tar -xOf /var/lib/hearten/containers/store-web-1-*.tar tmp/session | grep order")
     return scene.messages()[-1]
 
 

@@ -84,6 +84,7 @@ SITUATIONS = {play.__name__.replace("_", "-"): play for play in [
     stops.reexec_is_no_stop, stops.try_restart_is_no_stop, podman_without_socket, quadlet_stop, podman_health_check,
     rootless_container, programs.supervisord_programs, programs.supervisord_without_autostart,
     programs.pm2_programs, programs.user_programs,
+    compose.compose_shared_network, compose.compose_shared_network_fails,
     deploys.deploy_by_image, deploys.image_with_another_password, deploys.image_on_a_busy_engine, deploys.deploy_of_a_program,
     kept_data.image_saves_data_at_its_stop, kept_data.image_saves_a_temporary_file, kept_data.image_undo_is_killed,
     compose.compose_port_from_a_typo, compose.compose_good_deploys, compose.compose_fault_after_a_deploy, compose.compose_invalid_edit,

@@ -106,6 +106,8 @@ pub(crate) struct HostConfig {
     pub(crate) auto_remove: bool,
     pub(crate) port_bindings: Option<BTreeMap<String, serde_json::Value>>,
     pub(super) network_mode: String,
+    pid_mode: String,
+    ipc_mode: String,
     restart_policy: Option<RestartPolicy>,
 }
 
@@ -235,7 +237,7 @@ impl Details {
         self.state.times()[1].max(self.created.parse().unwrap_or_default())
     }
 
-    pub(super) fn is_always_restarted(&self) -> bool {
+    pub(crate) fn is_always_restarted(&self) -> bool {
         matches!(self.restart_policy(), "always" | "unless-stopped")
     }
 
@@ -268,16 +270,58 @@ impl Details {
         self.label("com.docker.compose.project")
     }
 
-    /// Compose stops the clients of a container right before it replaces that. If its start fails, they stay down.
-    pub(crate) fn was_stopped_for(&self, other: &Self) -> bool {
+    /// Compose stops the clients of a container right before it replaces that. They stay down if it doesn't get ready.
+    /// An `up` that has worked starts each container that it creates. Any other one is down because a person wants that.
+    fn was_stopped_for(&self, other: &Self) -> bool {
         let list = self.label("com.docker.compose.depends_on").unwrap_or_default();
         let service = other.label("com.docker.compose.service");
         let created: Timestamp = other.created.parse().unwrap_or_default();
+        let has_failed = |need: &str| {
+            let is_healthy = other.state.health.as_ref().is_some_and(|it| it.status == "healthy");
+            other.has_failed_start()
+                || [self, other].iter().any(|it| it.state.status == "created")
+                || (need.contains(":service_healthy") && !is_healthy)
+                || (need.contains(":service_completed_successfully") && other.state.exit_code != 0)
+        };
         self.project() == other.project()
-            && list.split(',').any(|it| it.split(':').next() == service)
+            && list.split(',').any(|it| it.split(':').next() == service && has_failed(it))
             && matches!(self.state.status.as_str(), "exited" | "created")
+            && !self.is_left_stopped()
             && self.is_always_restarted()
             && created.duration_since(self.down_since()).unsigned_abs() < REPLACED_WITHIN
+    }
+
+    /// The clients that wait for one of these containers since a failed `up`, and their own clients.
+    pub(crate) fn waiting_for<'a>(mut servers: Vec<&'a Self>, all: &'a [Self]) -> Vec<&'a Self> {
+        let given = servers.len();
+        while let Some(next) = all.iter().find(|one| {
+            servers.iter().all(|it| it.id != one.id)
+                && servers.iter().any(|it| one.was_stopped_for(it))
+        }) {
+            servers.push(next);
+        }
+        servers.split_off(given)
+    }
+
+    /// Whether an undo has created it in the place of a stopped one, and it has never run.
+    pub(crate) fn is_left_stopped(&self) -> bool {
+        self.state.status == "created" && self.label(super::definition::STOPPED_LABEL).is_some()
+    }
+
+    pub(crate) fn name(&self) -> &str {
+        self.name.trim_start_matches('/')
+    }
+
+    /// The IDs or names of the containers whose network, processes or shared memory it uses.
+    pub(crate) fn owners(&self) -> impl Iterator<Item = &str> {
+        let HostConfig { network_mode, pid_mode, ipc_mode, .. } = &self.host_config;
+        [network_mode, pid_mode, ipc_mode]
+            .into_iter()
+            .filter_map(|it| it.strip_prefix("container:"))
+    }
+
+    pub(crate) fn is_guest_of(&self, other: &Self) -> bool {
+        self.owners().any(|it| it == other.id || it == other.name())
     }
 
     /// The files from which Compose has created it, as far as its labels name them.
@@ -394,6 +438,56 @@ mod tests {
 
     fn details(name: &str, more: &[(&str, Value)]) -> Details {
         from_value(service("shop", name, "172.18.0.2", more)).unwrap()
+    }
+
+    #[test]
+    fn client_only_waits_for_a_container_that_has_not_got_ready() {
+        let failed = json!({ "Status": "created", "Error": "no such program" });
+        let unhealthy = json!({ "Status": "running", "Health": { "Status": "unhealthy" } });
+        for (condition, state, expected) in [
+            ("service_started", &failed, true),
+            ("service_healthy", &unhealthy, true),
+            ("service_started", &unhealthy, false),
+            ("service_started", &json!({ "Status": "restarting", "ExitCode": 1 }), false),
+        ] {
+            let worker = [
+                (
+                    "Config>Labels>com.docker.compose.depends_on",
+                    json!(format!("app:{condition}:false")),
+                ),
+                ("HostConfig>RestartPolicy>Name", json!("unless-stopped")),
+                ("State>Status", json!("exited")),
+            ];
+            let app = details("app", &[("State", state.clone())]);
+            assert_eq!(
+                details("worker", &worker).was_stopped_for(&app),
+                expected,
+                "{condition} {state}"
+            );
+        }
+    }
+
+    #[test]
+    fn client_of_a_waiting_client_waits_too() {
+        let created = |name, need: &str| {
+            details(
+                name,
+                &[
+                    (
+                        "Config>Labels>com.docker.compose.depends_on",
+                        json!(format!("{need}:service_started")),
+                    ),
+                    ("HostConfig>RestartPolicy>Name", json!("always")),
+                    ("State>Status", json!("created")),
+                ],
+            )
+        };
+        let (db, all) = (
+            details("db", &[]),
+            [created("proxy", "app"), created("app", "db"), created("wiki", "mail")],
+        );
+        let names = Details::waiting_for(vec![&db], &all).into_iter().map(Details::name);
+        assert_eq!(Vec::from_iter(names), ["shop-app-1", "shop-proxy-1"]);
     }
 
     #[test]

@@ -139,7 +139,7 @@ impl Engine {
         &self,
         method: Method,
         path: &str,
-        body: Option<&Value>,
+        body: Option<(&str, Vec<u8>)>,
     ) -> Result<Response, ContainerError> {
         if self.is_stopped().await {
             return Err(
@@ -152,8 +152,8 @@ impl Engine {
         let socket = podman_socket::open(&self.0).await.map_err(|why| self.error(why))?;
         let client = client.unix_socket(socket).build().map_err(failed)?;
         let mut request = client.request(method, format!("http://localhost{path}"));
-        if let Some(body) = body {
-            request = request.header(CONTENT_TYPE, "application/json").body(body.to_string());
+        if let Some((kind, bytes)) = body {
+            request = request.header(CONTENT_TYPE, kind).body(bytes);
         }
         request.send().await.map_err(failed)
     }
@@ -168,10 +168,17 @@ impl Engine {
     }
 
     pub(super) async fn post(&self, path: &str, body: &Value) -> Result<(), ContainerError> {
+        let body = ("application/json", body.to_string().into_bytes());
         let answer = self.read(self.send(Method::POST, path, Some(body)).await?).await?;
         answer
             .map(drop)
             .ok_or_else(|| self.error("its image or one of its networks is gone".to_owned()))
+    }
+
+    pub(super) async fn put_archive(&self, path: &str, tar: Vec<u8>) -> Result<(), ContainerError> {
+        let body = Some(("application/x-tar", tar));
+        let answer = self.read(self.send(Method::PUT, path, body).await?).await?;
+        answer.map(drop).ok_or_else(|| self.error("the container is gone".to_owned()))
     }
 
     async fn read(&self, mut response: Response) -> Result<Option<Vec<u8>>, ContainerError> {

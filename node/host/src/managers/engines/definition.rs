@@ -5,16 +5,23 @@
 use super::client::{ContainerError, Engine, SOCKETS};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::Ipv4Addr,
+    path::Path,
+};
 
 /// The name of its image, if an undo had to give the ID.
 const IMAGE_LABEL: &str = "org.hearten.image";
+/// An undo has created it in the place of a stopped one.
+pub(super) const STOPPED_LABEL: &str = "org.hearten.stopped";
 const ID_CHARACTERS: usize = 8;
 const SHORT_ID_CHARACTERS: usize = 12;
 
 /// These have lines of their own, or say nothing about the service.
-const NO_OPTIONS: [&str; 9] = [
+const NO_OPTIONS: [&str; 10] = [
     "Image",
+    "MacAddress",
     "Env",
     "Labels",
     "Binds",
@@ -24,6 +31,10 @@ const NO_OPTIONS: [&str; 9] = [
     "AttachStdout",
     "AttachStderr",
 ];
+/// Each can be `container:ID`. The container is then a guest of that owner.
+const SHARED: [&str; 3] = ["NetworkMode", "PidMode", "IpcMode"];
+/// The engine reports these for the guest of a network, but refuses some of them for a new one.
+const OF_OWNER: [&str; 3] = ["Hostname", "Domainname", "ExposedPorts"];
 /// Compose and the build of an image keep their own notes there.
 const NOTES: [&str; 2] = ["com.docker.compose.", "org.opencontainers."];
 
@@ -36,6 +47,9 @@ pub(crate) struct Definition {
     networks: BTreeMap<String, Value>,
     /// By the path in the container.
     pub(crate) mounts: BTreeMap<String, Mount>,
+    /// By network. They are not recorded, because an engine may choose new ones at each start.
+    #[serde(skip)]
+    mac_addresses: BTreeMap<String, String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -70,7 +84,7 @@ fn is_set(value: &Value) -> bool {
     }
 }
 
-fn docker() -> Engine {
+pub(super) fn docker() -> Engine {
     Engine(SOCKETS[0].into())
 }
 
@@ -80,20 +94,34 @@ impl Definition {
         let id = String::from_iter(text(&answer["Id"]).chars().take(SHORT_ID_CHARACTERS));
         let part = |key: &str| answer[key].as_object().cloned().unwrap_or_default();
         let mut config = part("Config");
-        config.retain(|key, value| key != "MacAddress" && !(key == "Hostname" && *value == id));
+        config.retain(|key, value| {
+            (key != "MacAddress" || is_set(value)) && !(key == "Hostname" && *value == id)
+        });
         let labels = config.get_mut("Labels").and_then(Value::as_object_mut);
-        let name = labels.and_then(|all| all.remove(IMAGE_LABEL));
+        let name = labels.and_then(|all| {
+            all.remove(STOPPED_LABEL);
+            all.remove(IMAGE_LABEL)
+        });
         // Another tool may have copied the label to a container with a new image.
         let name = name.filter(|_| answer["Config"]["Image"] == answer["Image"]);
         let network = |(name, it): (&String, &Value)| {
             let aliases =
                 BTreeSet::from_iter(list(&it["Aliases"]).map(text).filter(|it| *it != id));
             let (address, links, options) = (&it["IPAMConfig"], &it["Links"], &it["DriverOpts"]);
-            (
-                name.clone(),
-                json!({ "Aliases": aliases, "IPAMConfig": address, "Links": links, "DriverOpts": options }),
-            )
+            let mut settings = json!({ "Aliases": aliases, "IPAMConfig": address, "Links": links, "DriverOpts": options });
+            if is_set(&it["GwPriority"]) {
+                settings["GwPriority"] = it["GwPriority"].clone();
+            }
+            (name.clone(), settings)
         };
+        // Older engines derive it from the IP address, which another container may get.
+        let mac_address = |(name, it): (&String, &Value)| {
+            let (mac, ip) = (text(&it["MacAddress"]), text(&it["IPAddress"]).parse::<Ipv4Addr>());
+            let bytes = ip.iter().flat_map(Ipv4Addr::octets).map(|it| format!(":{it:02x}"));
+            let is_derived = mac.starts_with(&format!("02:42{}", String::from_iter(bytes)));
+            (!mac.is_empty() && !is_derived).then(|| (name.clone(), mac))
+        };
+        let networks = || entries(&answer["NetworkSettings"]["Networks"]);
         let mount = |it: &Value| {
             let volume = (it["Type"] == "volume").then(|| text(&it["Name"]));
             (
@@ -106,7 +134,8 @@ impl Definition {
             image_id: text(&answer["Image"]),
             config,
             host_config: part("HostConfig"),
-            networks: entries(&answer["NetworkSettings"]["Networks"]).map(network).collect(),
+            networks: networks().map(network).collect(),
+            mac_addresses: networks().filter_map(mac_address).collect(),
             mounts: list(&answer["Mounts"]).map(mount).collect(),
         }
     }
@@ -171,25 +200,84 @@ impl Definition {
         Self { image, image_id, ..self }
     }
 
+    fn owner(&self, key: &str) -> Option<&str> {
+        self.host_config.get(key)?.as_str()?.strip_prefix("container:")
+    }
+
+    /// Gives it other owners. `successor` gets the option and the ID of each present one.
+    pub(crate) fn with_owners(mut self, successor: impl Fn(&str, &str) -> Option<String>) -> Self {
+        for key in SHARED {
+            if let Some(owner) = self.owner(key).and_then(|it| successor(key, it)) {
+                self.host_config.insert(key.to_owned(), format!("container:{owner}").into());
+            }
+        }
+        self
+    }
+
+    /// Fits an earlier definition into the place of the `present` one. That has the owners which have replaced its own,
+    /// and the addresses that its neighbors know.
+    pub(crate) fn in_place_of(mut self, present: &Self, exists: impl Fn(&str) -> bool) -> Self {
+        let written = |it: &Self| it.config.get("MacAddress").map(text);
+        let first = self.first_network().map(|(name, _)| name.clone());
+        for (name, settings) in &mut self.networks {
+            if let Some(mac) = present.mac_addresses.get(name)
+                && written(present).as_ref() != Some(mac)
+                && !(self.config.contains_key("MacAddress") && first.as_ref() == Some(name))
+            {
+                settings["MacAddress"] = mac.as_str().into();
+            }
+        }
+        self.with_owners(|key, id| present.owner(key).filter(|_| !exists(id)).map(str::to_owned))
+    }
+
+    /// Whether both have the same lines, apart from all that comes with a new owner.
+    pub(crate) fn is_like(&self, other: &Self) -> bool {
+        let [own, other] = [self, other].map(|it| {
+            let plain = Self { config: it.own_config(), ..it.clone() };
+            let text = plain.with_owners(|_, _| Some(String::new())).text();
+            Vec::from_iter(text.lines().filter(|it| !it.starts_with('#')).map(str::to_owned))
+        });
+        own == other
+    }
+
+    /// Without the parts that the engine has copied from its owner or its host.
+    fn own_config(&self) -> Map<String, Value> {
+        let mut config = self.config.clone();
+        if self.owner("NetworkMode").is_some() {
+            config.retain(|key, _| !OF_OWNER.contains(&key.as_str()));
+        } else if self.host_config.get("UTSMode").is_some_and(|it| it == "host") {
+            config.remove("Hostname");
+        }
+        config
+    }
+
+    /// Whether a file can be copied to this path of a new container.
+    pub(crate) fn can_take(&self, path: &str) -> bool {
+        let tmpfs = self.host_config.get("Tmpfs").into_iter().flat_map(entries).map(|it| it.0);
+        !self.host_config.get("ReadonlyRootfs").is_some_and(is_set)
+            && !self.mounts.keys().chain(tmpfs).any(|it| Path::new(path).starts_with(it))
+    }
+
     /// `reference` is the name or the ID of its image. Older engines take only one network here.
     fn request(&self, reference: &str) -> Value {
-        let (mut request, mut host) = (json!(self.config), json!(self.host_config));
+        let (mut request, mut host) = (json!(self.own_config()), json!(self.host_config));
         request["Image"] = reference.into();
         if reference != self.image {
             request["Labels"][IMAGE_LABEL] = self.image.as_str().into();
         }
         // The engine would give it new volumes for those without a name.
         let mut mounts = Vec::from_iter(list(&host["Mounts"]).cloned());
-        for (path, volume) in
-            self.mounts.iter().filter_map(|(path, it)| Some((path, it.volume.as_ref()?)))
-        {
+        for (path, mount) in &self.mounts {
+            let Some(volume) = &mount.volume else { continue };
             let is_bound = list(&host["Binds"]).any(|it| {
                 text(it).split(':').nth(1).map(|it| it.trim_end_matches('/')) == Some(path)
             });
             match mounts.iter_mut().find(|it| text(&it["Target"]).trim_end_matches('/') == path) {
                 Some(known) => known["Source"] = volume.as_str().into(),
                 None if is_bound => {}
-                None => mounts.push(json!({ "Type": "volume", "Source": volume, "Target": path })),
+                None => mounts.push(
+                    json!({ "Type": "volume", "Source": volume, "Target": path, "ReadOnly": !mount.is_writable }),
+                ),
             }
         }
         host["Mounts"] = mounts.into();
@@ -201,12 +289,22 @@ impl Definition {
 
     fn first_network(&self) -> Option<(&String, &Value)> {
         let mode = self.host_config.get("NetworkMode").and_then(Value::as_str);
+        let mode = mode.map(|it| if it == "default" { "bridge" } else { it });
         mode.and_then(|it| self.networks.get_key_value(it)).or(self.networks.first_key_value())
     }
 
     /// Creates it with Docker, and doesn't start it.
-    pub(crate) async fn create(&self, name: &str, reference: &str) -> Result<(), ContainerError> {
-        docker().post(&format!("/containers/create?name={name}"), &self.request(reference)).await?;
+    pub(crate) async fn create(
+        &self,
+        name: &str,
+        reference: &str,
+        stays_stopped: bool,
+    ) -> Result<(), ContainerError> {
+        let mut request = self.request(reference);
+        if stays_stopped {
+            request["Labels"][STOPPED_LABEL] = "true".into();
+        }
+        docker().post(&format!("/containers/create?name={name}"), &request).await?;
         for (network, settings) in
             self.networks.iter().filter(|it| Some(*it) != self.first_network())
         {
@@ -246,6 +344,44 @@ mod tests {
         assert_eq!(lines(&example(&[])), ["image app 00112233", "network shop=app"]);
     }
 
+    fn guest(owner: &str, port: &str) -> Definition {
+        example(&[
+            ("HostConfig>NetworkMode", json!(format!("container:{owner}"))),
+            ("Config>Hostname", json!(owner)),
+            ("Config>ExposedPorts", json!({ "80/tcp": {} })),
+            ("Config>Env", json!([format!("PORT={port}")])),
+        ])
+    }
+
+    #[test]
+    fn guest_joins_the_successor_of_its_owner_without_the_settings_of_that() {
+        for (exists, owner) in [(true, "container:old"), (false, "container:new")] {
+            let earlier = guest("old", "7000").in_place_of(&guest("new", "7001"), |_| exists);
+            let request = earlier.request("app");
+            assert_eq!(request["HostConfig"]["NetworkMode"], owner);
+            assert_eq!([request.get("Hostname"), request.get("ExposedPorts")], [None; 2]);
+        }
+        assert!(guest("old", "7000").is_like(&guest("new", "7000")));
+        assert!(!guest("old", "7000").is_like(&guest("old", "7001")));
+    }
+
+    #[test]
+    fn new_container_keeps_each_mac_address_that_is_not_derived() {
+        let with = |mac: &str| example(&[("NetworkSettings>Networks>shop>MacAddress", json!(mac))]);
+        for (mac, is_kept) in [("0a:00:00:00:00:07", true), ("02:42:ac:12:00:02", false)] {
+            let request = example(&[]).in_place_of(&with(mac), |_| true).request("app");
+            let found =
+                request["NetworkingConfig"]["EndpointsConfig"]["shop"]["MacAddress"].as_str();
+            assert_eq!(found, is_kept.then_some(mac));
+            assert_eq!(with(mac).text(), example(&[]).text());
+        }
+        let written = example(&[("Config>MacAddress", json!("0a:00:00:00:00:01"))]);
+        assert_eq!(lines(&written), lines(&example(&[])));
+        let request = written.in_place_of(&with("0a:00:00:00:00:07"), |_| true).request("app");
+        assert_eq!(request["MacAddress"], "0a:00:00:00:00:01");
+        assert_eq!(request["NetworkingConfig"]["EndpointsConfig"]["shop"].get("MacAddress"), None);
+    }
+
     #[test]
     fn each_value_stays_in_its_line_and_comes_back_whole() {
         let definition =
@@ -265,7 +401,7 @@ mod tests {
         let request = old.request(&old.image_id);
         assert_eq!(
             request["HostConfig"]["Mounts"],
-            json!([{ "Type": "volume", "Source": "5f3a", "Target": "/uploads" }])
+            json!([{ "Type": "volume", "Source": "5f3a", "Target": "/uploads", "ReadOnly": false }])
         );
         let config = json!({ "Image": request["Image"], "Labels": request["Labels"] });
         assert_eq!(lines(&example(&[("Config", config), ("Mounts", mounts)])), lines(&old));

@@ -4,6 +4,7 @@
 //! - `events` follows the events of each engine.
 //! - `container` is one container, and `service` translates it for the judge.
 //! - `listing` has all containers, and says which of them need each other. `definition` can create one anew.
+//! - `injected` has the secrets and settings that Compose has copied into a container.
 //! - `origin` remembers enough to judge a removal, and `kept_images` saves an earlier image from a prune.
 //! - `swarm` lists the services of Swarm.
 //! - `quadlets` finds out who has ended a container that systemd runs.
@@ -13,6 +14,7 @@ mod client;
 mod container;
 pub(crate) mod definition;
 mod events;
+pub(crate) mod injected;
 pub(crate) mod kept_images;
 pub(crate) mod listing;
 pub(crate) mod origin;
