@@ -64,6 +64,8 @@ pub struct Service {
     pub project: Option<String>,
     pub sources: BTreeSet<String>,
     pub needs: BTreeSet<String>,
+    /// The container whose network and address this one uses.
+    pub network_of: Option<String>,
     /// The working directories of its processes.
     pub folders: BTreeSet<String>,
     /// Further folders in which it uses files, such as those of its libraries. Only their touches are known.

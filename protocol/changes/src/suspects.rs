@@ -144,10 +144,10 @@ impl Failure<'_> {
         let Some(place) = one.owner else { return one.link == Link::Near };
         let is_up = self.involved[focus].down_since.is_none();
         let is_served = self.is_served(&one.change.subject);
-        let manager =
-            self.services.get(&self.involved[focus].name).and_then(|it| it.manager.as_ref());
+        let failing = self.services.get(&self.involved[focus].name).into_iter();
+        let mut bases = failing.flat_map(|it| it.manager.iter().chain(&it.network_of));
         place >= focus
-            || manager == Some(&self.involved[place].name)
+            || bases.any(|it| *it == self.involved[place].name)
             || (is_up && (is_served || self.involved[place].quote.is_some()))
     }
 

@@ -151,6 +151,7 @@ async fn update_container(
         let container = all.named(&own)?;
         service_files::of_container(&mut service, container, &proc, &private);
         (service.is_container, service.needs) = (true, all.needed_by(container, &proc));
+        service.network_of = all.network_of(container).map(|it| it.name().to_owned());
         Some((given::of_container(container, &service, &proc, &private), service))
     });
     let Some((run, service)) = found.await.map_err(|error| error.to_string())? else {

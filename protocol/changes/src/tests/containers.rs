@@ -174,6 +174,16 @@ fn wider_access_is_named_and_needs_a_person() {
 }
 
 #[test]
+fn change_of_a_container_explains_the_failure_of_one_in_its_network() {
+    for (network_of, expected) in [(Some("app"), &["app"][..]), (None, &[])] {
+        let mut server = after_up_with(TYPO, [TYPO[0]; 2]);
+        server.services.get_mut("worker").unwrap().network_of = network_of.map(str::to_owned);
+        server.involved[1].down_since = Some(at(10_005));
+        assert_eq!(server.undone(), expected);
+    }
+}
+
+#[test]
 fn stopped_container_is_left_alone() {
     for (stopped, expected) in [("worker", &["app"][..]), ("app", &[])] {
         let plan = |_: &[Undo]| {

@@ -55,6 +55,8 @@ impl<'a> Search<'a> {
         let found = self.services.iter().filter_map(|(name, other)| {
             let is_used = (may_need_others && (needs(name) || (!has_lead && uses((name, other)))))
                 || manager == Some(name)
+                // Its address also leads to each container in its network.
+                || (user.down_since.is_none() && other.network_of.as_ref() == Some(&user.name))
                 || own.is_some_and(|own| own.shares_code_with(other));
             let is_inside = other.is_container && other.manager.as_ref() == Some(&user.name);
             let is_named = is_named(other);

@@ -96,6 +96,14 @@ fn down(name: &str, error: &str) -> ServiceNow {
 }
 
 #[test]
+fn running_container_leads_to_those_in_its_network() {
+    let mut stack = Stack::new();
+    stack.services.get_mut("shop").unwrap().network_of = Some("wiki".to_owned());
+    assert_eq!(stack.dependencies(&running("wiki", "")), ["shop"]);
+    assert_eq!(stack.dependencies(&down("wiki", "")), [""; 0]);
+}
+
+#[test]
 fn errors_lead_to_the_next_service_and_else_the_settings_do() {
     let stack = Stack::new();
     for (user, expected) in [

@@ -167,6 +167,12 @@ impl Containers {
         }
     }
 
+    /// The container whose network this one has joined.
+    pub(crate) fn network_of(&self, guest: &Entry) -> Option<&Entry> {
+        let owner = guest.details.host_config.network_mode.strip_prefix("container:")?;
+        self.iter().find(|it| it.details.id == owner || it.name() == owner)
+    }
+
     /// Whether this name or address is one of a container, or may have been. It is then no other host.
     pub(crate) fn is_inside(&self, host: &str) -> bool {
         let Ok(ip) = host.parse::<IpAddr>() else {
