@@ -3,8 +3,9 @@
 //! `history.json`, `services.json` and `incidents.json` each have a version number. `copies` has the contents, named
 //! by their hashes. `undone` has both versions of each file that a step has replaced. `writing.json` names the
 //! file that a step writes in place, and `replacing.json` the container that it swaps. `useless.json` has the
-//! undos that have not helped. A damaged part counts as missing.
+//! undos that have not helped, and `owners.json` the owner of each inode. A damaged part counts as missing.
 
+use super::package_files::disk_of;
 use data_encoding::HEXLOWER;
 use node_disk::durable_file::{PRIVATE, read_if_present, write_durably};
 use protocol_changes::{
@@ -158,8 +159,10 @@ impl Store {
         let mut total: u64 = kept.iter().map(|hash| size(hash)).sum();
         // The latest earlier versions are the way back, however large the current ones are.
         total = total.min(EARLIER_UP_TO - UNDO_BYTES_MAX);
+        let spare = disk_of(&self.0)?.spare_bytes().max(UNDO_BYTES_MAX);
+        let limit = EARLIER_UP_TO.min(total + spare);
         for hash in earlier {
-            if !kept.contains(hash) && total + size(hash) <= EARLIER_UP_TO {
+            if !kept.contains(hash) && total + size(hash) <= limit {
                 total += size(hash);
                 kept.insert(hash);
             }
