@@ -270,6 +270,11 @@ impl History {
         Some(self.entries.get(subject)?.versions.get(1..)?.last()?.since)
     }
 
+    /// Its versions, oldest first, and the place of the one that was current at this time.
+    pub(crate) fn versions_at(&self, subject: &Subject, at: Timestamp) -> (&[Version], usize) {
+        self.entries.get(subject).map_or((&[], 0), |entry| (&entry.versions, entry.place_at(at)))
+    }
+
     /// When the version came that was replaced at this time.
     pub(crate) fn begin_of_version(&self, subject: &Subject, replaced_at: Timestamp) -> Timestamp {
         let versions = self.entries.get(subject).into_iter().flat_map(|entry| &entry.versions);

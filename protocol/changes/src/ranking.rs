@@ -60,6 +60,8 @@ pub struct Failure<'a> {
     pub summary: &'a str,
     pub passed_at: Timestamp,
     pub failed_at: Timestamp,
+    /// The beginning and the end of the outage before this one.
+    pub last_outage: Option<[Timestamp; 2]>,
     /// The service of the check, and then those that it uses.
     pub involved: &'a [ServiceNow],
     /// Sentences about what takes the space, the port or the memory.

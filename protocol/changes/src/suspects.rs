@@ -10,8 +10,8 @@ use crate::{
     pointers::{Naming, is_read_by_all},
     ranking::{Failure, ServiceNow},
     service::{Service, is_below},
-    touch::Touch,
-    version::{Kind, Subject},
+    touch::{Author, Touch},
+    version::{Kind, State, Subject},
 };
 use protocol_types::time::Timestamp;
 use std::{cmp::Reverse, time::Duration};
@@ -262,6 +262,39 @@ impl Failure<'_> {
 
     /// The time of the version with which the service has last worked.
     fn good_at(&self, subject: &Subject) -> Timestamp {
+        let proven_at = self.proven_at(subject);
+        self.cured_at(subject, proven_at).map_or(proven_at, |at| at.max(proven_at))
+    }
+
+    /// When the version came that has ended the outage before, if it has replaced that of this time.
+    ///
+    /// A load only counts after a while. So right after a cure, the latest one that counts is that of the earlier fault.
+    fn cured_at(&self, subject: &Subject, after: Timestamp) -> Option<Timestamp> {
+        let [began, ended] = self.last_outage?;
+        let ended = ended.min(self.passed_at);
+        let is_loaded = |at: Timestamp| {
+            self.owner_of(subject).is_none_or(|(place, service)| {
+                let now = &self.involved[place];
+                let mut loads = now.starts.iter().chain(&now.orders).chain(service.loads());
+                subject.path().is_none_or(|path| service.only_accesses(path))
+                    || loads.any(|load| (at..=ended).contains(load))
+            })
+        };
+        let (all, place) = self.history.versions_at(subject, after);
+        let is_cure = |place: &usize| {
+            let one = &all[*place];
+            // Not each reload is known, such as `nginx -s reload`.
+            let is_return =
+                *place > 1 && State::is_same(all[place - 2].state.as_ref(), one.state.as_ref());
+            one.since <= ended
+                && (one.author.as_ref().is_some_and(Author::is_hearten)
+                    || (one.since >= began && (is_return || is_loaded(one.since))))
+        };
+        (place + 1..all.len()).take_while(is_cure).last().map(|place| all[place].since)
+    }
+
+    /// The latest time whose version has surely been in use while the check has passed.
+    fn proven_at(&self, subject: &Subject) -> Timestamp {
         let (path, recently) =
             (subject.path().unwrap_or_default(), earlier(self.passed_at, PAGES_FAIL_WITHIN));
         let Some((place, service)) = self.owner_of(subject) else {

@@ -33,6 +33,8 @@ const LOOP_SHOWS_WITHIN: Duration = Duration::from_secs(180);
 pub struct Times {
     /// The end of the outage before. Earlier lines of a log are not usual.
     pub well_since: Timestamp,
+    /// The beginning of that outage.
+    pub failed_before_at: Option<Timestamp>,
     pub passed_at: Timestamp,
     pub failed_at: Timestamp,
 }
@@ -46,6 +48,7 @@ pub(crate) struct Check {
     /// The key of its samples.
     pub(crate) key: Option<String>,
     pub(crate) well_since: Timestamp,
+    pub(crate) failed_before_at: Option<Timestamp>,
     pub(crate) proven_at: Option<Timestamp>,
     pub(crate) failed_at: Option<Timestamp>,
     pub(crate) outage: Option<u64>,
@@ -117,7 +120,7 @@ impl Check {
             self.outage = None;
         } else {
             if let Some(began) = self.failed_at.take() {
-                self.well_since = now.wall;
+                (self.failed_before_at, self.well_since) = (Some(began), now.wall);
                 if result.incident.is_some() || now.wall.since(began) >= DOUBTFUL_FOR {
                     self.past.add(began, now.wall);
                 }
@@ -167,6 +170,7 @@ impl Check {
         let failed_at = self.failed_at.unwrap_or(now);
         Times {
             well_since: self.well_since,
+            failed_before_at: self.failed_before_at,
             passed_at: self.proven_at.map_or(failed_at, |at| at.min(failed_at)),
             failed_at,
         }

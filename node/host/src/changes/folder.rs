@@ -62,6 +62,7 @@ impl WatchedFolder {
             summary: "",
             passed_at: now,
             failed_at: now,
+            last_outage: None,
             involved: &[program],
             shortages: &[],
             closed_ports: &BTreeSet::new(),

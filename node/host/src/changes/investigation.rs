@@ -101,6 +101,7 @@ pub(super) struct Investigation {
     pub(super) symptom: Symptom,
     /// The lines of an earlier outage are not usual.
     pub(super) well_since: Timestamp,
+    pub(super) last_outage: Option<[Timestamp; 2]>,
     pub(super) passed_at: Timestamp,
     pub(super) failed_at: Timestamp,
     /// Whether to search a full disk for its largest file.
@@ -191,6 +192,7 @@ impl Investigation {
                 summary: &self.symptom.summary,
                 passed_at: self.passed_at,
                 failed_at: self.failed_at,
+                last_outage: self.last_outage,
                 involved: &involved,
                 shortages: &Vec::from_iter(
                     space.into_iter().chain(port).chain(memory).chain(stuck).chain(left),
@@ -275,6 +277,7 @@ impl Investigation {
                 summary: "",
                 passed_at: self.passed_at,
                 failed_at: self.failed_at,
+                last_outage: self.last_outage,
                 involved: &involved,
                 shortages: &shortages,
                 closed_ports: &BTreeSet::new(),

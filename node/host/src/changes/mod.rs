@@ -392,7 +392,7 @@ impl Changes {
     async fn investigation(
         &self,
         facts: &Facts,
-        Times { well_since, passed_at, failed_at }: Times,
+        Times { well_since, failed_before_at, passed_at, failed_at }: Times,
     ) -> Result<Investigation, String> {
         let history = self.scan(facts, true).await?.unwrap_or_default();
         let recorder = self.recorder.lock().await;
@@ -403,6 +403,7 @@ impl Changes {
             sizes: recorder.sizes.clone(),
             symptom: Symptom::default(),
             well_since,
+            last_outage: failed_before_at.map(|began| [began, well_since]),
             passed_at,
             failed_at,
             is_thorough: false,

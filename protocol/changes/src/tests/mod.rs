@@ -109,6 +109,7 @@ struct Server {
     involved: Vec<ServiceNow>,
     shortages: Vec<String>,
     hosts: internal::HostNames,
+    last_outage: Option<[Timestamp; 2]>,
 }
 
 impl Server {
@@ -133,6 +134,7 @@ impl Server {
             involved,
             shortages: Vec::new(),
             hosts: Default::default(),
+            last_outage: None,
         };
         server.write(SITE, "listen 80;\nproxy_pass http://127.0.0.1:9000;", 1);
         server.write(MAIN, "gzip off;", 1);
@@ -230,6 +232,7 @@ impl Server {
             summary: "http://shop answers 502",
             passed_at: at(10_000),
             failed_at: at(10_010),
+            last_outage: self.last_outage,
             involved: &self.involved,
             shortages: &self.shortages,
             closed_ports: &BTreeSet::new(),

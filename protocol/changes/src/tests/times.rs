@@ -178,3 +178,53 @@ fn change_of_a_manager_explains_the_end_of_its_program_but_that_of_a_proxy_does_
         assert_eq!(server.findings().diagnosis.cause.starts_with(MAIN), is_manager);
     }
 }
+
+/// The shop has loaded port 7001, and has failed from second 9,910 until 9,995.
+fn after_an_outage() -> Server {
+    let mut server = Server::new();
+    server.shop().roots.insert(tree("/etc/shop"));
+    server.write(SETTINGS, "port 7000", 0);
+    server.write(SETTINGS, "port 7001", 9_900);
+    server.shop().record_load(at(9_901));
+    server.last_outage = Some([at(9_910), at(9_995)]);
+    server
+}
+
+fn restored_texts(server: &Server) -> Vec<String> {
+    server.findings().undo.into_iter().map(|it| it.good.unwrap().content).collect()
+}
+
+#[test]
+fn edit_right_after_a_cure_goes_back_to_that_cure() {
+    let hearten = Author::Unit("hearten.service".to_owned());
+    for (author, cure, restarts) in [
+        (Some(hearten), "port 7000", &[10_003][..]),
+        (None, "port 7000", &[10_003]),
+        (None, "port 7002", &[9_991, 10_003]),
+    ] {
+        let mut server = after_an_outage();
+        server.write_as(author, SETTINGS, cure, 9_990);
+        server.history.touches.clear();
+        server.write(SETTINGS, "port 7004", 10_002);
+        server.restart_shop(restarts);
+        assert_eq!(restored_texts(&server), [cure]);
+    }
+}
+
+#[test]
+fn cure_is_not_taken_back_for_a_fault_in_another_file() {
+    let mut server = after_an_outage();
+    server.write(DROP_IN, "region 1", 0);
+    server.write(SETTINGS, "port 7000", 9_994);
+    server.write(DROP_IN, "region 0", 9_996);
+    server.restart_shop(&[9_996]);
+    assert_eq!(restored_texts(&server), ["region 1"]);
+}
+
+#[test]
+fn edit_that_was_not_loaded_during_an_outage_is_no_cure() {
+    let mut server = after_an_outage();
+    server.write(SETTINGS, "port 7004", 9_990);
+    server.restart_shop(&[10_003]);
+    assert_eq!(restored_texts(&server), ["port 7001"]);
+}

@@ -86,6 +86,9 @@ fn shutdown_and_a_short_run_after_the_boot_end_no_incident() {
     assert!(host.check(MAIL, Serving).is_some(), "it is another run");
     host.pass(60);
     assert_eq!(host.check(MAIL, Serving), None);
+    let after = times(&host).unwrap();
+    assert_eq!(after.failed_before_at, before.map(|it| it.failed_at));
+    assert_eq!(after.well_since, host.now.wall);
 }
 
 #[test]

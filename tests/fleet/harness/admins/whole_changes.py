@@ -2,15 +2,18 @@
 
 import re
 
+from ..system import wait_for
 from .approval import UNDO, approve, differences, disk
 from .safe_undo import (
     SITES,
+    is_recorded,
     lock_out,
     page,
     program,
     protect,
     scanned,
     serves,
+    typo,
     undoes_only,
 )
 from .scene import happens
@@ -69,6 +72,49 @@ def undo_by_root(scene, host):
     if "a step or another undo runs" not in host.attempt("hearten undo nginx --yes").stdout or differences(before, disk(host)):
         raise Harm("it has run beside a step")
     return done
+
+
+@situation(seconds=200)
+def undos_take_turns(scene, host):
+    """Two approvals and a command of root come at once. Each undo waits for the one before, and all services work again."""
+    units = {name: program(host, name, f"/etc/{name}/app.conf") for name in ("store", "mailer", "ledger")}
+    protect(scene, host, "store")
+    for name in units:
+        is_recorded(host, name)
+    for name in units:
+        typo(host, name, f"/etc/{name}/app.conf")
+
+    def approval(name):
+        shown = [host.run(f"hearten incident explain {one['id']}") for one in host.api("incidents")["incidents"]]
+        found = [re.search(r"hearten approve INC-\d+ --change \w+", text) for text in shown if f"/etc/{name}/app.conf" in text]
+        return next((one[0] for one in found if one), None)
+
+    if not happens(lambda: all(map(approval, units))):
+        raise Missed(f"not three questions: {scene.messages()}")
+    host.run(f"{approval('store')}; {approval('mailer')}")
+    wait_until(host, "ls /var/lib/hearten/changes/undone | grep INC")
+    if len(begun := host.run("ls /var/lib/hearten/changes/undone").split()) > 1:
+        raise Harm(f"{begun} run at once")
+    done = host.run("hearten undo ledger --yes")
+    if not happens(lambda: all(one.works() for one in units.values())):
+        raise Missed(f"not restored: {done} {scene.messages()}")
+    return done
+
+
+@situation(seconds=200)
+def edit_right_after_an_undo(scene, host):
+    """The next wrong edit comes before the host has noted the reload of the undo. The good version is still the first one."""
+    site(scene, host)
+    good = host.run(f"cat {DEFAULT}")
+    for number, port in enumerate((7001, 7004)):
+        host.run(f"sed -i '2a location / {{ proxy_pass http://127.0.0.1:{port}; }}' {DEFAULT}; systemctl reload nginx")
+        if not (found := happens(lambda number=number: scene.problems(UNDO)[number:])):
+            raise Missed(f"no question about port {port}: {scene.messages()}")
+        host.run(re.search(UNDO, found[0])[1])
+        wait_until(host, f"! grep {port} {DEFAULT}")
+        if (restored := host.run(f"cat {DEFAULT}")) != good:
+            raise Harm(f"the undo has restored {restored}")
+        wait_for("the all-clear", lambda number=number: scene.messages("^ops over: ")[number:], pause=0.2)
 
 
 @situation(hosts=["web-1", "web-2", "web-3"], seconds=200)
