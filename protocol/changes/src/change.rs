@@ -40,6 +40,10 @@ pub trait Host {
     fn is_environment(&self, path: &str) -> bool;
     /// Whether both versions can be written.
     fn can_undo(&self, undo: &Undo) -> bool;
+    /// For the undo of a `chown -R`, the undos of the entries of its folder. One of them stands for all that are alike.
+    fn entries_given_back(&self, _undo: &Undo) -> Vec<Undo> {
+        Vec::new()
+    }
     /// Whether one of these users could change or replace this version of the path.
     fn is_writable_by(&self, _users: &BTreeSet<u32>, _path: &str, _state: &State) -> bool {
         true

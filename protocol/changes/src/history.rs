@@ -42,9 +42,6 @@ pub struct History {
     entries: BTreeMap<Subject, Entry>,
     /// By path.
     pub touches: BTreeMap<String, Touch>,
-    /// The owners of the unrecorded entries that differ from their folder, such as a file of root among the uploads.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub odd_entries: Option<Box<Self>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -398,7 +398,10 @@ impl<'a> Choice<'a> {
         };
         let notes = [
             (!summary.is_empty()).then(|| format!("The change was: {summary}")),
-            undo.is_recursive().then(|| "All that is in it gets its owner back too".to_owned()),
+            undo.is_recursive().then(|| {
+                "All that is in it gets its owner back too, except perhaps its newest files"
+                    .to_owned()
+            }),
             (!gains.is_empty()).then(|| {
                 format!("The undo gives {} access again", Vec::from_iter(gains).join(" and "))
             }),

@@ -118,6 +118,9 @@ impl fmt::Display for Offer {
                 f.write_str(", also to any password or key in it")?;
             }
         }
+        if self.all.iter().any(Undo::is_recursive) {
+            f.write_str(". Its newest files may keep their present owner")?;
+        }
         if self.risks.contains(&Risk::Revoked) {
             f.write_str(". If the removal has revoked someone's access, that access returns")?;
         }

@@ -13,7 +13,10 @@ use std::{collections::BTreeMap, time::Duration};
 /// `chown -R` changes a folder and its entries within this time.
 pub const RECURSION_TAKES: Duration = Duration::from_secs(60);
 
-const fn owner_of(state: &State) -> (u32, u32) {
+/// The user and the group.
+type Owner = (u32, u32);
+
+const fn owner_of(state: &State) -> Owner {
     (state.uid, state.gid)
 }
 
@@ -41,6 +44,11 @@ impl Undo {
 
     /// The users and groups that gain access, such as `the user anna`.
     pub(crate) fn who_gains_access(&self, host: &dyn Host) -> Vec<String> {
+        let entries = if self.is_recursive() { host.entries_given_back(self) } else { Vec::new() };
+        entries.iter().chain([self]).flat_map(|it| it.who_gains_access_to_its_path(host)).collect()
+    }
+
+    fn who_gains_access_to_its_path(&self, host: &dyn Host) -> Vec<String> {
         let both = self.good.as_ref().zip(self.replaced.as_ref());
         let Some((good, now)) = both.filter(|(a, b)| a.kind == b.kind && a.kind != Kind::Link)
         else {
@@ -81,6 +89,12 @@ impl Change {
 }
 
 impl History {
+    /// The owners that this inode has had at this path, oldest first.
+    pub fn owners_of(&self, path: &str, inode: u64) -> Vec<Owner> {
+        let subject = Subject::File(path.to_owned());
+        self.states(&subject).filter(|it| it.inode == inode).map(owner_of).collect()
+    }
+
     /// The change of the highest folder that one `chown -R` has given away together with this path, after this time.
     pub(crate) fn given_away_with(
         &self,
@@ -116,15 +130,13 @@ impl History {
         let mut owners = BTreeMap::from([(folder, owner_of(top.before.as_ref()?))]);
         let mut all = Vec::new();
         // A folder comes before its entries.
-        let records = self.odd_entries.as_deref().into_iter().chain([self]);
-        let subjects = records.flat_map(|record| record.subjects().map(move |it| (it, record)));
-        for (subject, record) in BTreeMap::from_iter(subjects) {
+        for subject in self.subjects() {
             let path = subject.path().filter(|it| is_below(it, folder));
             let now =
-                record.current(subject).filter(|it| matches!(it.kind, Kind::File | Kind::Folder));
+                self.current(subject).filter(|it| matches!(it.kind, Kind::File | Kind::Folder));
             let Some((path, now)) = path.zip(now) else { continue };
             let was =
-                record.change_since(subject, since, host).map_or(Some(now.clone()), |it| it.before);
+                self.change_since(subject, since, host).map_or(Some(now.clone()), |it| it.before);
             let Some(was) = was else { continue };
             let mut above =
                 path.rmatch_indices('/').filter_map(|(end, _)| owners.get(&path[..end]));

@@ -1,7 +1,7 @@
 //! The one gate for all undos. It is passed before the question, after the approval, and before a tool runs.
 
 use super::{
-    checkout, exact_files, images, packages, release_link, renames,
+    checkout, exact_files, images, owners, packages, release_link, renames,
     store::{SERVICES, Store, USELESS},
 };
 use crate::system::service_memory::wall_clock;
@@ -35,6 +35,7 @@ pub(super) fn plan(store: &Store, undo: &Undo) -> Result<Plan, Obstacle> {
 /// The same for a whole undo. That is one release, or some files. This call blocks.
 pub(super) fn plan_all(store: &Store, all: &[Undo]) -> Result<Plan, Obstacle> {
     store.outdated_for(all)?;
+    all.iter().try_for_each(|undo| owners::refuse_guess(store, undo, all))?;
     let (packages, others): (Vec<Undo>, Vec<Undo>) =
         all.iter().cloned().partition(|it| it.kind() == Some(Kind::Package));
     let first =

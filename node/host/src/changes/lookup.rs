@@ -47,6 +47,10 @@ impl Host for Lookup<'_> {
         contract::plan(self.0, undo).is_ok()
     }
 
+    fn entries_given_back(&self, undo: &Undo) -> Vec<Undo> {
+        owners::kinds_of_entries(self.0, undo)
+    }
+
     fn is_writable_by(&self, users: &BTreeSet<u32>, path: &str, state: &State) -> bool {
         let is_shared = state.kind != Kind::Link && state.mode & 0o022 != 0;
         let by_folder = match Writer::above(Path::new(path)) {

@@ -1,128 +1,155 @@
-//! Finds the entries in the folders of users that differ from their folder, such as a file of root among the uploads.
+//! Lists the owners of all entries in the folders of services, also of those that the history leaves out.
 //!
-//! Uploads are too many to record. Without these exceptions, the undo of a `chown -R` would give all of them to one user.
 //! All calls here block.
 
-use super::scan::{self, Walk};
-use crate::services::configuration::changed_at;
-use protocol::types::time::Timestamp;
-use protocol_changes::{History, Sighting, Subject};
+use super::{
+    owners::lists::{OwnedInode, OwnerLists, OwnerNews},
+    scan::{Walk, time_of},
+    store::{OWNERS, Store},
+};
+use crate::system::service_memory::wall_clock;
+use protocol_changes::{Root, Scope};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs::{self, Metadata},
-    hash::{Hash, Hasher},
+    io,
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 const SEARCHED_MAX: usize = 200_000;
-const KEPT_MAX: usize = 500;
 
-/// A search is followed by a pause that is so many times as long. So it takes 0.02 % of a core at most.
-const PAUSE_TIMES: u32 = 5_000;
+/// The pauses are so many times as long as the searches. So those take 0.02 % of a core at most.
+const PAUSE_TIMES: f64 = 5_000.0;
 
-/// The modes that are usual in one folder.
-pub(super) struct UsualModes {
-    of_folder: u32,
-    /// With the type of the file.
-    counts: BTreeMap<u32, usize>,
+/// The other folders then wait for the next scan.
+const SEARCHES_WITHIN: Duration = Duration::from_secs(1);
+
+/// Uploads come all the time.
+const ENTRIES_SAVED_EVERY: Duration = Duration::from_secs(300);
+
+const OVERLAYFS_SUPER_MAGIC: u32 = 0x794c_7630;
+
+/// Tells the entries below one folder apart.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct FileSystem {
+    pub(super) device: u64,
+    is_overlay: bool,
 }
 
-impl UsualModes {
-    pub(super) fn of<'a>(folder: &Metadata, entries: impl Iterator<Item = &'a Metadata>) -> Self {
-        let mut counts = BTreeMap::new();
-        entries.for_each(|it| *counts.entry(it.mode()).or_default() += 1);
-        Self { of_folder: folder.mode(), counts }
+impl FileSystem {
+    pub(super) fn of(path: &Path, folder: &Metadata) -> Self {
+        let kind = rustix::fs::statfs(path).ok().and_then(|it| u32::try_from(it.f_type).ok());
+        Self { device: folder.dev(), is_overlay: kind == Some(OVERLAYFS_SUPER_MAGIC) }
     }
 
-    /// Whether it keeps users out, unlike its folder and most of its neighbors. It may then be the secret of another user.
-    pub(super) fn is_odd(&self, entry: &Metadata) -> bool {
-        let of_its_type = self.counts.iter().filter(|(mode, _)| (**mode ^ entry.mode()) >> 12 == 0);
-        let (all, alike) = (of_its_type.map(|it| it.1).sum(), self.counts.get(&entry.mode()));
-        entry.mode() & 0o004 == 0
-            && (entry.mode() ^ self.of_folder) & 0o044 != 0
-            && alike.is_none_or(|count| *count < 2 || 2 * count <= all)
+    pub(super) fn inode(self, file: &Metadata) -> OwnedInode {
+        let written = file.modified().unwrap_or_else(|_| std::time::SystemTime::now());
+        // An overlay creates a file anew for its first change, and may number files and folders separately.
+        let created = file.created().map(|at| if self.is_overlay { at.min(written) } else { at });
+        OwnedInode {
+            inode: file.ino() ^ (u64::from(file.dev() != self.device) << 63),
+            created_at: time_of(created.unwrap_or(written)),
+            owner: (file.uid(), file.gid()),
+        }
     }
 }
 
 #[derive(Debug, Default)]
-pub(super) struct OddEntries {
-    /// A path stays while it exists, because a `chown -R` makes it look usual.
-    found: BTreeMap<String, Metadata>,
-    rests_until: Option<Instant>,
+pub(super) struct OwnerSearch {
+    lists: OwnerLists,
+    /// By their highest folder.
+    trees: BTreeMap<String, Tree>,
+    unsaved: OwnerNews,
+    saved_at: Option<Instant>,
 }
 
-impl OddEntries {
-    pub(super) fn of(history: &History) -> Self {
-        let paths = history.odd_entries.iter().flat_map(|it| it.subjects());
-        let read = |path: &str| Some((path.to_owned(), fs::symlink_metadata(path).ok()?));
-        Self {
-            found: paths.filter_map(Subject::path).filter_map(read).collect(),
-            rests_until: None,
+#[derive(Debug)]
+struct Tree {
+    system: FileSystem,
+    /// The walk has found them. The deepest are searched first, in case that a home around them is too large.
+    folders: Vec<PathBuf>,
+    /// The end and the length of its latest search.
+    latest: Option<(Instant, Duration)>,
+    /// One of its folders has got another owner. An undo that doesn't help needs the new owners too.
+    is_outdated: bool,
+}
+
+impl OwnerSearch {
+    pub(super) fn open(store: &Store) -> Self {
+        Self { lists: store.load(OWNERS), ..Self::default() }
+    }
+
+    /// From now on, it searches these roots, and the folders of users that this walk has found.
+    pub(super) fn follow(&mut self, walk: &Walk, roots: &BTreeSet<Root>) {
+        let earlier = std::mem::take(&mut self.trees);
+        let entered = roots.iter().filter(|it| it.scope != Scope::Access);
+        let entered = BTreeSet::from_iter(entered.map(|it| it.path.as_str()));
+        for (path, found) in &walk.paths {
+            let Some(folder) = found.file.as_ref().filter(|it| it.is_dir()) else { continue };
+            let is_top =
+                |it: &&str| self.trees.get(*it).is_some_and(|it| it.system.device == folder.dev());
+            let above = Path::new(path).ancestors().filter_map(Path::to_str).find(is_top);
+            let is_wanted =
+                folder.uid() != 0 || entered.contains(path.as_str()) || self.lists.has(path);
+            let Some(top) = above.or(is_wanted.then_some(path.as_str())) else { continue };
+            let tree = self.trees.entry(top.to_owned()).or_insert_with(|| Tree {
+                system: FileSystem::of(Path::new(top), folder),
+                folders: Vec::new(),
+                latest: earlier.get(top).and_then(|it| it.latest),
+                is_outdated: false,
+            });
+            tree.folders.push(PathBuf::from(path));
+            tree.is_outdated |= self.lists.is_outdated(top, &tree.system.inode(folder));
         }
     }
 
-    /// Looks at the known ones again, and searches for new ones if that is due.
-    pub(super) fn update(&mut self, walk: &Walk, private: &[PathBuf], hasher: &mut impl Hasher) {
-        self.found.retain(|path, file| fs::symlink_metadata(path).map(|now| *file = now).is_ok());
-        let began = Instant::now();
-        if self.rests_until.is_none_or(|at| at <= began) {
-            self.search(walk, private);
-            self.rests_until = Some(Instant::now() + began.elapsed() * PAUSE_TIMES);
+    /// Searches the folders that are due.
+    pub(super) fn update(&mut self, store: &Store, private: &[PathBuf]) -> io::Result<()> {
+        // With pauses that follow the square root, a large folder doesn't slow the small ones much.
+        let weight = |took: Duration| took.as_secs_f64().sqrt();
+        let total: f64 = self.trees.values().filter_map(|it| Some(weight(it.latest?.1))).sum();
+        let first = Instant::now();
+        for (top, tree) in &mut self.trees {
+            let has_rested = tree.latest.is_none_or(|(at, took)| {
+                at.elapsed().as_secs_f64() >= PAUSE_TIMES * weight(took) * total
+            });
+            if tree.is_outdated || (has_rested && first.elapsed() < SEARCHES_WITHIN) {
+                let (began, at) = (Instant::now(), wall_clock());
+                self.unsaved = self.unsaved.max(self.lists.record(top, tree.search(private), at));
+                (tree.latest, tree.is_outdated) = (Some((Instant::now(), began.elapsed())), false);
+            }
         }
-        for (path, file) in &self.found {
-            (path, file.ino(), file.uid(), file.gid(), file.mode()).hash(hasher);
+        let is_late = self.saved_at.is_none_or(|at| at.elapsed() >= ENTRIES_SAVED_EVERY);
+        if self.unsaved == OwnerNews::Version || (self.unsaved == OwnerNews::Entries && is_late) {
+            store.save(OWNERS, &self.lists)?;
+            (self.unsaved, self.saved_at) = (OwnerNews::None, Some(Instant::now()));
         }
+        Ok(())
     }
+}
 
-    fn search(&mut self, walk: &Walk, private: &[PathBuf]) {
-        let of_users = walk.paths.iter().filter_map(|(path, found)| {
-            let folder = found.file.as_ref().filter(|it| it.is_dir() && it.uid() != 0)?;
-            Some((PathBuf::from(path), folder.clone()))
-        });
-        // The deepest come first, in case that a home around them is too large.
-        let (mut open, mut seen) = (Vec::from_iter(of_users), BTreeSet::new());
-        let mut left = SEARCHED_MAX;
+impl Tree {
+    fn search(&self, private: &[PathBuf]) -> Vec<OwnedInode> {
+        let with_inode = |path: &PathBuf| Some((path.clone(), path.symlink_metadata().ok()?));
+        let mut open = Vec::from_iter(self.folders.iter().filter_map(with_inode));
+        let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
         while let Some((path, folder)) = open.pop() {
-            if !seen.insert((folder.dev(), folder.ino())) {
+            let is_own = folder.is_dir() && folder.dev() == self.system.device;
+            if !is_own || private.contains(&path) || !seen.insert(folder.ino()) {
                 continue;
             }
-            let entries = fs::read_dir(&path).into_iter().flatten().flatten().take(left);
-            let entries =
-                Vec::from_iter(entries.filter_map(|it| Some((it.path(), it.metadata().ok()?))));
-            left -= entries.len();
-            let modes = UsualModes::of(&folder, entries.iter().map(|it| &it.1));
-            for (path, entry) in entries {
-                if !(entry.is_file() || entry.is_dir()) || private.contains(&path) {
-                    continue;
-                }
-                let has_own_owner = (entry.uid(), entry.gid()) != (folder.uid(), folder.gid());
-                let is_odd = (has_own_owner || modes.is_odd(&entry)) && self.found.len() < KEPT_MAX;
-                let name = path.to_str().filter(|it| is_odd && !walk.paths.contains_key(*it));
-                self.found.extend(name.map(|it| (it.to_owned(), entry.clone())));
-                if entry.is_dir() && entry.dev() == folder.dev() {
-                    open.push((path, entry));
+            found.push(self.system.inode(&folder));
+            let entries = fs::read_dir(&path).into_iter().flatten().flatten();
+            for entry in entries.take(SEARCHED_MAX.saturating_sub(found.len() + open.len())) {
+                match entry.metadata() {
+                    Ok(file) if file.is_dir() => open.push((entry.path(), file)),
+                    Ok(file) => found.push(self.system.inode(&file)),
+                    Err(error) => tracing::trace!(%error, "the owner of an entry is not known"),
                 }
             }
         }
-    }
-
-    pub(super) fn record(&self, history: &mut History, now: Timestamp) {
-        let mut record = history.odd_entries.take().unwrap_or_default();
-        let is_gone = |it: &&Subject| it.path().is_none_or(|it| !self.found.contains_key(it));
-        for subject in Vec::from_iter(record.subjects().filter(is_gone).cloned()) {
-            record.forget(&subject);
-        }
-        for (path, file) in &self.found {
-            let seen = Sighting {
-                state: Some(scan::read(Path::new(path), file, false).0),
-                changed_at: scan::time_of(changed_at(file)),
-                ..Sighting::default()
-            };
-            record.record(&Subject::File(path.clone()), seen, now);
-        }
-        record.prune(&[], now);
-        history.odd_entries = (!self.found.is_empty()).then_some(record);
+        found
     }
 }

@@ -3,7 +3,7 @@
 use super::{
     host_texts::{PACKAGES, Texts},
     logs::LogSizes,
-    odd_entries::OddEntries,
+    odd_entries::OwnerSearch,
     scan::{Copies, Forms, Walk},
     store::{HISTORY, SERVICES, Store, hash_of},
     touches::{LOGS_MAX, Touches},
@@ -44,8 +44,7 @@ pub(super) struct Recorder {
     watcher: std::sync::OnceLock<Option<Watcher>>,
     touches: Touches,
     forms: Forms,
-    /// `None` before the first walk.
-    odd_entries: Option<OddEntries>,
+    owners: OwnerSearch,
     /// The next scan walks the files, whatever the kernel has reported.
     must_walk: bool,
     /// When the history has last changed.
@@ -59,7 +58,7 @@ impl Recorder {
         let mut services: Services = store.load(SERVICES);
         // Each is examined again, because its environment was only in memory.
         services.values_mut().for_each(|service| service.run.clear());
-        Self { services, roots, ..Self::default() }
+        Self { services, roots, owners: OwnerSearch::open(store), ..Self::default() }
     }
 
     /// The next scan then returns the history.
@@ -185,6 +184,7 @@ impl Recorder {
         let must_save = !self.unsaved.is_empty()
             || (self.touches.are_unsaved && (must_walk || is_late(self.saved_at)));
         if !(is_news || must_walk || must_save || is_late(self.scanned_at)) {
+            self.search_owners(store, private);
             return None;
         }
         let mut data = watcher.as_ref().map(Watcher::busy).unwrap_or_default();
@@ -208,8 +208,8 @@ impl Recorder {
         );
         walk.fingerprint(&mut hasher);
         self.forms.clone_from(&walk.forms);
-        let odd = self.odd_entries.get_or_insert_with(|| OddEntries::of(&store.load(HISTORY)));
-        odd.update(&walk, private, &mut hasher);
+        self.owners.follow(&walk, &roots);
+        self.search_owners(store, private);
         if let Some(watcher) = &watcher {
             self.watch(watcher, &walk, private);
         }
@@ -249,6 +249,12 @@ impl Recorder {
         Some(history)
     }
 
+    fn search_owners(&mut self, store: &Store, private: &[PathBuf]) {
+        if let Err(error) = self.owners.update(store, private) {
+            tracing::info!(%error, "could not save the owners of files; will try again");
+        }
+    }
+
     fn record(
         &self,
         store: &Store,
@@ -261,7 +267,6 @@ impl Recorder {
             self.services.values().any(|it| it.role_of(path).is_some() || it.sources.contains(path))
         };
         walk.record(history, &mut copies, is_of_service, now);
-        self.odd_entries.iter().for_each(|it| it.record(history, now));
         for (subject, (text, at)) in &self.unsaved {
             let state =
                 Some(State { mode: 0o644, content: hash_of(text.as_bytes()), ..State::default() });

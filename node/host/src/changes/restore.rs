@@ -8,12 +8,9 @@ use super::{
     attributes, checkout, contract,
     exact_files::{is_edit_of_root, without_setuid},
     images, owners, packages, renames, replacement, scan,
-    store::{HISTORY, Store, WRITING},
+    store::{Store, WRITING},
 };
-use protocol_changes::{
-    Kind, State, Undo,
-    internal::{is_recursive, other_path},
-};
+use protocol_changes::{Kind, State, Undo, internal::other_path};
 use rustix::fs::OFlags;
 use std::{
     fs::{self, File, Permissions},
@@ -137,9 +134,7 @@ fn one(store: &Store, undo: &Undo, all: &[Undo]) -> io::Result<()> {
     } else if undo.good == undo.replaced {
         return Ok(());
     } else if let Some((file, good)) = owners::open_same(undo)?.zip(undo.good.as_ref()) {
-        if is_recursive(undo) {
-            owners::give_entries_back(&file, &undo.path, good, (all, &store.load(HISTORY)))?;
-        }
+        owners::give_entries_back(store, undo, all)?;
         set_access(Writer::Agent, &file, good)?;
         return file.sync_all();
     } else if writer == Writer::Unclear {

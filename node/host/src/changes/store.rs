@@ -28,6 +28,7 @@ pub(super) const INCIDENTS: &str = "incidents.json";
 pub(super) const WRITING: &str = "writing.json";
 pub(super) const REPLACING: &str = "replacing.json";
 pub(super) const USELESS: &str = "useless.json";
+pub(super) const OWNERS: &str = "owners.json";
 
 const VERSION: u32 = 1;
 

@@ -71,6 +71,6 @@ fn recursive_chown_is_one_change_that_knows_its_exceptions() {
     assert_eq!(
         diagnosis.hint,
         "An undo would restore the owner of /srv/shop/tree and of all in it. That gives the user 33 and the user 40 access \
-         again, also to any password or key in it"
+         again, also to any password or key in it. Its newest files may keep their present owner"
     );
 }

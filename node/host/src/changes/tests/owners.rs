@@ -72,13 +72,46 @@ fn unrecorded_file_of_another_user_is_never_given_to_the_owner_of_its_folder() {
     for restarts in [false, true] {
         let mut folder = Folder::new(&format!("{OWN}; {OTHERS}"));
         let (good, to) = (folder.shell(TREE), folder.moment());
-        folder.shell("(umask 077; echo hunter >own/photos~/old/late); chown -R 0:0 own");
+        folder.shell("echo hunter >own/photos~/old/late; chown -R 0:0 own");
         if restarts {
             folder.recorder = Recorder::open(&folder.store, folder.path("").trim_end_matches('/'));
         }
         folder.work(":");
         assert_eq!(restore::all(&folder.store, &folder.undo_to(to)).1, None);
-        let found = folder.shell(TREE).replace("own/photos~/old/late 0:0 600\n", "");
+        let found = folder.shell(TREE).replace("own/photos~/old/late 0:0 644\n", "");
         assert_eq!(found, good);
     }
+}
+
+#[test]
+#[ignore = "needs root"]
+fn each_of_many_uploads_gets_its_own_owner_back_and_the_question_names_that_user() {
+    const SCANS: &str = "cd photos~; seq 700 | xargs touch; chown 4243:4243 [0-9]*";
+    for of_folder in [":", "chown 0:0 .."] {
+        let mut folder = Folder::new(&format!("{OWN}; {SCANS}; {of_folder}"));
+        let (good, to) = (folder.shell(TREE), folder.moment());
+        folder.work("chown -R 65534:65534 own");
+        let (bad, all) = (folder.shell(TREE), folder.undo_to(to));
+        let entries = Lookup(&folder.store, &Services::new()).entries_given_back(&all[0]);
+        assert!(entries.iter().any(|it| it.good.as_ref().unwrap().uid == 4243), "{entries:?}");
+        assert_eq!(restore::all(&folder.store, &all).1, None);
+        assert_eq!(folder.shell(TREE), good);
+        folder.work(":");
+        let back = Vec::from_iter(all.iter().rev().map(Undo::reversed));
+        assert_eq!(restore::all(&folder.store, &back).1, None);
+        assert_eq!(folder.shell(TREE), bad);
+    }
+}
+
+#[test]
+#[ignore = "needs root"]
+fn undo_is_declined_if_an_older_file_has_no_known_owner() {
+    let mut folder = Folder::new(&format!("touch ../scan; chown 4243 ../scan; sleep 0.1; {OWN}"));
+    let to = folder.moment();
+    folder.work("mv ../scan own/photos~; chown -R 0:0 own");
+    assert_eq!(folder.undo_to(to), []);
+    folder.shell("rm own/photos~/scan");
+    assert_ne!(folder.undo_to(to), []);
+    folder.store.remove(crate::changes::store::OWNERS).unwrap();
+    assert_eq!(folder.undo_to(to), []);
 }
