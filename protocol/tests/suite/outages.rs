@@ -10,7 +10,7 @@ use protocol::{
     internal::{
         CheckDetails, OutagePart,
         ServiceStatus::{self, *},
-        leading_incident,
+        SharedCause, leading_incident,
     },
     record::operator_command::Action,
     types::id::Name,
@@ -143,6 +143,26 @@ fn better_repair_gets_its_question_and_leads_in_lists() {
         [open[0], open[1]].map(|it| leading_incident(context, it)),
         [Some(open[1].id), None]
     );
+}
+
+#[test]
+fn client_that_fails_first_leaves_the_question_to_its_backend_that_hangs() {
+    const REDIS: &str = "units:redis.service";
+    for (backend, asked) in [(Frozen, REDIS), (Serving, APP)] {
+        let mut driver = mesh(DOCUMENTS, Effect::Fails);
+        let items = ["app.service", "redis.service"].map(str::to_owned);
+        driver.host(2).observations.insert("units".to_owned(), Observation::Items(items.into()));
+        set(&mut driver, REDIS, Serving).outage = None;
+        driver.pass(15_000);
+        set(&mut driver, APP, AnswersWrongly).shared_cause =
+            Some(SharedCause::Service(REDIS.to_owned()));
+        driver.pass(40_000);
+        set(&mut driver, REDIS, backend);
+        driver.pass(300_000);
+        let called = driver.ledger.open_incidents().filter(|it| it.has_notified());
+        let checks = Vec::from_iter(called.filter_map(|it| Some(it.trigger.check()?.as_str())));
+        assert_eq!(checks, [asked], "{}", driver.history());
+    }
 }
 
 #[test]

@@ -481,6 +481,22 @@ impl Watch {
         })
     }
 
+    /// Whether it runs, but takes no connections or gives no answers.
+    pub fn hangs(&self, service: &str, now: Duration) -> bool {
+        let is_silent = |it: &Check| {
+            matches!(it.latest.status, Some(ServiceStatus::Frozen | ServiceStatus::Busy))
+        };
+        let is_stuck = |it: &Service| {
+            [Signal::Queue, Signal::Suspended]
+                .iter()
+                .any(|signal| it.deviations.get(signal).is_some())
+        };
+        self.checks_of(service, now).any(|it| {
+            is_silent(it)
+                || it.key.as_ref().and_then(|key| self.services.get(key)).is_some_and(is_stuck)
+        })
+    }
+
     pub fn is_starting(&self, service: &str, now: Duration) -> bool {
         self.checks_of(service, now).any(|it| it.latest.status == Some(ServiceStatus::Starting))
     }

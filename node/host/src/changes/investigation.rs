@@ -217,6 +217,11 @@ impl Investigation {
             let conditions = host.services().ask(|it| it.conditions(&search, &involved, uptime()));
             let restart =
                 search.restart(&involved, (&causes, &conditions), &HostLookups(containers));
+            let hangs = |name: &str| {
+                spent.as_deref() == Some(name) || host.services().ask(|it| it.hangs(name, uptime()))
+            };
+            let hanging = search.hanging_backend(&involved, hangs).filter(|_| !findings.has_change);
+            let culprit = hanging.map(str::to_owned).or(findings.service);
             // If no change explains the failure, the service may have lost its server.
             let mentioned = search
                 .only_server(&involved, restart.as_ref().map(|it| &it.suspect.name))
@@ -243,7 +248,7 @@ impl Investigation {
                 edit: findings.edit,
                 packages: findings.packages,
                 involved: involved.iter().map(|one| one.name.clone()).collect(),
-                shared_cause: shared_cause.or(findings.service.map(SharedCause::Service)),
+                shared_cause: shared_cause.or(culprit.map(SharedCause::Service)),
             }
         };
         run_blocking(rank).await.map_err(|error| error.to_string())

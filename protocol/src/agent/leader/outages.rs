@@ -31,6 +31,8 @@ const REPAIRED_WITHIN: Duration = Duration::from_secs(120);
 const HEALED_WITHIN: Duration = Duration::from_secs(200);
 /// The check of a backend finds it frozen within this time.
 const FROZEN_WITHIN: Duration = Duration::from_secs(20);
+/// The client of a backend that hangs often fails first. The checks of that backend follow within this time.
+const CAUSE_REPORTED_WITHIN: Duration = Duration::from_secs(60);
 /// The rest of an outage has this time to recover after one of its incidents is resolved.
 const FOLLOWS_WITHIN: Duration = Duration::from_secs(60);
 
@@ -176,10 +178,30 @@ impl AgentContext {
                 };
                 !incident.has_notified()
                     && !incident.state.is_over()
-                    && (may_improve || self.speakers_on(peer, at).iter().any(covers))
+                    && (may_improve
+                        || self.awaits_cause(incident, at)
+                        || self.speakers_on(peer, at).iter().any(covers))
             }
             NotificationKind::Recurring | NotificationKind::Closed => false,
         }
+    }
+
+    /// Whether it would offer the restart of a client, and the backend on the same host has no incident yet.
+    fn awaits_cause(&self, incident: &Incident, at: Timestamp) -> bool {
+        let Some(SharedCause::Service(cause)) = self.details_of(incident).shared_cause else {
+            return false;
+        };
+        let is_reported = |(check, _): &(&Name, _)| {
+            let latest =
+                self.ledger.incidents.latest_about(incident.peer, Subject::Check((*check).clone()));
+            latest.is_some_and(|it| it.closed_at.is_none_or(|end| end > incident.opened_at))
+        };
+        let checks = self.view.all_details(incident.peer).filter(|(_, it)| it.service == cause);
+        let checks = Vec::from_iter(checks);
+        self.offer_in(incident) == Offer::RestartOfUser
+            && at.since(incident.opened_at) < CAUSE_REPORTED_WITHIN
+            && !checks.is_empty()
+            && !checks.iter().any(|it| is_reported(it) || it.1.is_stopped())
     }
 
     fn covers(&self, speaker: &Incident, incident: &Incident, notice: &Notice) -> bool {

@@ -3,10 +3,12 @@
 //! - `trail` follows the errors from one service to the next, along the `routes` of the sites.
 //! - `lines` chooses the lines of a log that matter.
 //! - `leads` says which ports, disks and servers those lines point to.
+//! - `hangs` finds the backend that a service only waits for.
 //! - `restart` finds the service whose restart could help, and what speaks against that.
 //!
 //! `protocol_changes` ranks the changes of the services that were found.
 
+mod hangs;
 pub(crate) mod leads;
 pub(crate) mod lines;
 pub(crate) mod links;

@@ -161,6 +161,28 @@ fn backend_is_only_restarted_without_a_question_if_nothing_else_explains_the_fai
 }
 
 #[test]
+fn cause_of_a_client_is_the_deepest_backend_that_hangs() {
+    let stack = Stack::new();
+    let search = Search { check: "work:nginx", ..stack.search() };
+    let all = ["nginx", "shop", "wiki", "db"].map(|it| running(it, ""));
+    let [_, shop, wiki, db] = all.clone();
+    for (involved, hanging, expected) in [
+        (&all[..], "nginx shop db", Some("db")),
+        (&all, "nginx shop", Some("shop")),
+        (&all, "nginx", None),
+        (&[shop.clone(), wiki], "wiki", None),
+        (&[db, shop.clone()], "db shop", None),
+        (&[running("nginx", ""), shop, down("db", "")], "shop", None),
+    ] {
+        assert_eq!(
+            search.hanging_backend(involved, |it| hanging.contains(it)),
+            expected,
+            "{hanging}"
+        );
+    }
+}
+
+#[test]
 fn site_without_a_server_error_gets_no_restart() {
     let (stack, involved) = (Stack::new(), [running("nginx", ""), running("shop", "")]);
     let conditions = Conditions { open: ["shop".to_owned()].into(), ..Conditions::default() };

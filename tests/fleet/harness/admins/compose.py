@@ -250,6 +250,30 @@ def compose_frozen_container(scene, host):
         raise Harm("the paused container was restarted")
 
 
+def compose_backend_hangs(scene, host):
+    """A backend hangs, so its client becomes unhealthy. No restart of that client is offered or run."""
+    def add_backend(host):
+        put(host, "/srv/store/compose.override.yaml", "services:",
+            "  cache: {image: tools, restart: always, command: busybox httpd -f -h /etc -p 6379}",
+            "  worker: {image: tools, restart: always, init: true, depends_on: [cache], command: busybox sleep 9999,",
+            "    healthcheck: {test: busybox timeout 1 busybox wget -qO- cache:6379/group, interval: 2s, retries: 1}}")
+
+    def is_cured():
+        return host.succeeds("docker exec store-worker-1 busybox timeout 1 busybox wget -qO- cache:6379/group")
+
+    project(scene, host, add_backend)
+    # With the default interval, the client only fails first by chance.
+    scene.fleet.apply('check = [{ name = "containers", container = "*", service = true, flapping = false, every = "2s" }]')
+    scene.wait_for_checks()
+    worker = host.run(f"{PID} store-worker-1; kill -STOP $({PID} store-cache-1)")
+    if not happens(lambda: scene.problems(APPROVAL) or is_cured(), 240):
+        raise Missed(f"no repair and no question: {scene.messages()}")
+    happens(lambda: scene.problems(APPROVAL)[1:], 45)
+    if [one for one in scene.problems(APPROVAL) if not one.startswith("ops problem: store-cache-1")] or host.run(f"{PID} store-worker-1") != worker:
+        raise Harm(f"the restart is that of the client: {scene.messages()}")
+    return f"{scene.messages()}"
+
+
 def compose_frozen_engine(scene, host):
     """The containers of a frozen engine still serve. Its restart would stop them, so a person decides."""
     project(scene, host)

@@ -90,7 +90,7 @@ SITUATIONS = {play.__name__.replace("_", "-"): play for play in [
     compose.compose_port_from_a_typo, compose.compose_good_deploys, compose.compose_fault_after_a_deploy, compose.compose_invalid_edit,
     compose.compose_engine_stopped_in_a_pause, compose.compose_prune_in_a_pause,
     compose.compose_wrong_variable, compose.compose_frozen_container, compose.compose_frozen_engine,
-    compose.compose_killed_engine, compose.compose_failed_start,
+    compose.compose_backend_hangs, compose.compose_killed_engine, compose.compose_failed_start,
     compose.compose_broken_engine, compose.compose_pruned_image, compose.compose_unhealthy_container, compose.compose_down,
     compose.compose_backup_stops_container, compose.compose_swarm_service, compose.compose_ordinary_work,
     compose.compose_stopped_database, compose.compose_database_exits_with_zero, compose.compose_cost_of_fifty]}
