@@ -187,7 +187,11 @@ impl Newer {
         let around = [service.written.clone(), roots.iter().map(|it| it.path.clone()).collect()];
         let mut newer = Self::default();
         for (path, found) in Walk::around(around, BTreeMap::new(), &roots, private).paths {
-            if let Some(file) = found.file.filter(|_| !service.only_accesses(&path)) {
+            let may_be_newer =
+                |it: &Metadata| !it.is_file() || time_of(changed_at(it)) > times.code;
+            if let Some(file) =
+                found.file.filter(|it| may_be_newer(it) && !service.only_accesses(&path))
+            {
                 let loaded = times.of(service.role_of(&path));
                 newer.add(path, &file, loaded, false);
             }
