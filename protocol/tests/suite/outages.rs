@@ -130,6 +130,19 @@ fn site_waits_for_an_automatic_repair_but_not_for_a_frozen_or_endless_one() {
 }
 
 #[test]
+fn alarm_without_a_repair_does_not_overtake_the_incident_that_has_one() {
+    let mut driver = mesh(DOCUMENTS, Effect::Fails);
+    set(&mut driver, APP, Looping);
+    for awaits_backend in [true, false] {
+        let site = set(&mut driver, SITE, AnswersWrongly);
+        (site.can_undo, site.outage) = (true, Some(OutagePart { number: 1, awaits_backend }));
+        driver.pass(12_000);
+    }
+    driver.pass(60_000);
+    assert_eq!(counts(&driver), [2, 1, 0], "{}", driver.history());
+}
+
+#[test]
 fn better_repair_gets_its_question_and_leads_in_lists() {
     let mut driver = mesh(DOCUMENTS, Effect::Fails);
     set(&mut driver, SITE, AnswersWrongly);

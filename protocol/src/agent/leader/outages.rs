@@ -169,7 +169,10 @@ impl AgentContext {
             NotificationKind::Called | NotificationKind::Asked => {
                 let may_improve = self.offer_in(incident) < Offer::Undo
                     && at.since(incident.opened_at) < REPAIRED_WITHIN
-                    && parts.any(|(_, it)| it.outage.is_some_and(|it| it.awaits_backend));
+                    && parts.any(|(check, it)| {
+                        it.outage.is_some_and(|it| it.awaits_backend)
+                            || self.is_about_to_offer_more(incident, check, at)
+                    });
                 let covers = |(outage, other): &(u64, &Incident)| {
                     *outage == number
                         && other.id != incident.id
@@ -184,6 +187,16 @@ impl AgentContext {
             }
             NotificationKind::Recurring | NotificationKind::Closed => false,
         }
+    }
+
+    /// Whether another check of its outage has a better repair, and its incident is not in the log yet.
+    fn is_about_to_offer_more(&self, incident: &Incident, check: &Name, at: Timestamp) -> bool {
+        let (peer, subject) = (incident.peer, Subject::Check(check.clone()));
+        let latest = self.ledger.incidents.latest_about(peer, subject);
+        at.since(incident.opened_at) < FROZEN_WITHIN
+            && self.verdict_of(peer, check) == Some(Verdict::Fail)
+            && latest.is_none_or(|it| it.closed_at.is_some_and(|end| end < incident.opened_at))
+            && self.offer_of(peer, check) > self.offer_in(incident)
     }
 
     /// Whether it would offer the restart of a client, and the backend on the same host has no incident yet.
