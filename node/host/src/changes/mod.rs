@@ -13,7 +13,7 @@
 //! - `local_undo` finds the way back for root's own command.
 //! - `contract` computes all that an undo would touch. `exact_files` has its rules for files, and `git` asks Git.
 //! - `restore` writes earlier versions with their `attributes` and `owners`, and `reload` makes the services use them.
-//!   `odd_entries` remembers the owners that a `chown -R` would hide, and `renames` gives a file its name back.
+//!   `owner_search` remembers the owners that a `chown -R` would hide, and `renames` gives a file its name back.
 //! - `coverage` says in advance what could go back.
 //!   `release_link`, `checkout`, `packages` and `images` take a release back, and `archives` compares the last two.
 //!   `replacement` swaps a container, `container_files` sorts what that has written, and `package_keeper` keeps the `package_files` for dpkg.
@@ -57,7 +57,7 @@ mod loads;
 pub(crate) mod local_undo;
 mod logs;
 mod lookup;
-mod odd_entries;
+mod owner_search;
 mod owners;
 mod package_files;
 pub(crate) mod package_keeper;

@@ -3,7 +3,7 @@
 use super::{
     host_texts::{PACKAGES, Texts},
     logs::LogSizes,
-    odd_entries::OwnerSearch,
+    owner_search::OwnerSearch,
     scan::{Copies, Forms, Walk},
     store::{HISTORY, SERVICES, Store, hash_of},
     touches::{LOGS_MAX, Touches},

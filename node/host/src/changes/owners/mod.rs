@@ -6,7 +6,7 @@ pub(super) mod lists;
 
 use super::{
     access,
-    odd_entries::FileSystem,
+    owner_search::FileSystem,
     store::{HISTORY, OWNERS, Store, hash_of},
 };
 use crate::services::configuration::changed_at;
