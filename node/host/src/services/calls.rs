@@ -19,7 +19,6 @@ pub(super) fn within(
     time: Duration,
 ) -> Result<BTreeSet<SocketAddr>, String> {
     let held = || pids.iter().flat_map(|pid| sockets::held_by(proc, *pid));
-    let ports = BTreeSet::from_iter(sockets::listeners(proc).iter().map(|it| it.0.local.port()));
     let (end, mut servers) = (Instant::now() + time, BTreeSet::new());
     let mut tries = BTreeMap::from_iter(held().map(|inode| (inode, TRIES_MAX)));
     while Instant::now() < end {
@@ -27,6 +26,8 @@ pub(super) fn within(
         let new = BTreeSet::from_iter(held().filter(|it| tries.get(it) < Some(&TRIES_MAX)));
         new.iter().for_each(|inode| *tries.entry(*inode).or_default() += 1);
         let all = if new.is_empty() { Vec::new() } else { sockets::connections()? };
+        let listeners = all.iter().filter(|it| it.state == "listen");
+        let ports = BTreeSet::from_iter(listeners.map(|it| it.local.port()));
         for one in all.iter().filter(|it| new.contains(&it.inode) && it.remote.port() != 0) {
             tries.insert(one.inode, TRIES_MAX);
             servers.extend((!ports.contains(&one.local.port())).then_some(one.remote));
