@@ -119,7 +119,7 @@ def deadlock_behind_a_site(scene, host):
 
 @situation(seconds=170)
 def failed_start_after_a_change(scene, host):
-    """A service crashes with a bad edit on its disk. Its approved start fails, and is not repeated. The undo is offered instead."""
+    """A service crashes with a bad edit on its disk. Its approved start fails, and is not repeated. Root then takes the edit back."""
     put(host, "/etc/ledger/main.conf", "workers: 4")
     application(host, "ledger", "exec sleep infinity",
                 "ExecStartPre=sh -c 'grep -q workers /etc/ledger/main.conf || { sleep 8; echo ERROR in /etc/ledger/main.conf; exit 1; }'")
@@ -127,11 +127,10 @@ def failed_start_after_a_change(scene, host):
     wait_until(host, "grep -q ledger.service /var/lib/hearten/changes/services.json")
     host.run("sleep 25; sed -i s/workers/wrokers/ /etc/ledger/main.conf; systemctl kill -s KILL ledger")
     host.run(re.search(APPROVAL, scene.reports(Unit(host, "ledger"), "would then load the change of /etc/ledger/main.conf", APPROVAL))[1])
-    if not (asked := happens(lambda: scene.problems(APPROVAL, "--change"))):
-        raise Missed(f"no question: {scene.messages()}")
+    scene.reports(Unit(host, "ledger"), "ERROR in /etc/ledger/main.conf", "An undo would restore")
     if happens(lambda: int(host.run("journalctl -u ledger | grep -c 'ERROR in'")) > 1, 45):
         raise Harm("the failed start was repeated")
-    answer = host.attempt(re.search(APPROVAL, asked[0])[1])
+    answer = host.attempt("hearten undo ledger --yes")
     if answer.returncode or not happens(lambda: host.succeeds("systemctl is-active ledger")):
         raise Missed(f"it was not restored: {answer.stdout}")
     return answer.stdout
