@@ -225,13 +225,13 @@ async fn withdraw_offer(daemon: &Daemon, undo: Vec<Undo>) {
 ///
 /// It runs them again, because their latest results may be from before another undo, or another edit.
 async fn passing_checks(daemon: &Daemon, own: Option<&CheckSpec>) -> Vec<Check> {
-    let all = lately_passing_checks(daemon, own);
+    let all = checks_that_have_passed(daemon, own);
     daemon.host.facts.forget();
     let found = harms(daemon, own, &all).await;
     all.into_iter().zip(found).filter(|(_, harm)| harm.is_none()).map(|(check, _)| check).collect()
 }
 
-fn lately_passing_checks(daemon: &Daemon, own: Option<&CheckSpec>) -> Vec<Check> {
+fn checks_that_have_passed(daemon: &Daemon, own: Option<&CheckSpec>) -> Vec<Check> {
     use ProbeSpec::{Command, Container, Dns, Http, Listener, Process, Program, Site, Tcp, Unit};
     let mut names = {
         let mut cured = daemon.checks.investigated.cured.lock();

@@ -5,9 +5,9 @@
 use super::{
     access::{self, Writer},
     packages,
-    store::Store,
+    store::{Store, disk_of},
 };
-use crate::{inventory, system::filesystems};
+use crate::inventory;
 use data_encoding::HEXLOWER;
 use protocol_changes::{
     Services,
@@ -136,11 +136,6 @@ pub(super) fn give_way(folder: &Path) -> io::Result<(usize, bool)> {
         file_in(folder, &one.name, &one.version).map_or(Ok(()), fs::remove_file)?;
     }
     Ok((kept.len() - surplus.len(), disk.has_room(&[], 0)))
-}
-
-pub(super) fn disk_of(path: &Path) -> io::Result<PackageDisk> {
-    let space = filesystems::space(path).map_err(io::Error::other)?;
-    Ok(PackageDisk { used_bytes: space.used_bytes, available_bytes: space.available_bytes })
 }
 
 fn make_room(folder: &Path, bytes: u64) -> io::Result<()> {

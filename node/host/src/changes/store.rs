@@ -5,11 +5,12 @@
 //! file that a step writes in place, and `replacing.json` the container that it swaps. `useless.json` has the
 //! undos that have not helped, and `owners.json` the owner of each inode. A damaged part counts as missing.
 
-use super::package_files::disk_of;
+use crate::system::filesystems;
 use data_encoding::HEXLOWER;
 use node_disk::durable_file::{PRIVATE, read_if_present, write_durably};
 use protocol_changes::{
-    History, Kind, State, Undo, internal::ContainerVersion, internal::other_path,
+    History, Kind, State, Undo, internal::ContainerVersion, internal::PackageDisk,
+    internal::other_path,
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use sha2::{Digest, Sha256};
@@ -52,6 +53,11 @@ pub struct Store(PathBuf);
 struct Stored<T> {
     version: u32,
     value: T,
+}
+
+pub(super) fn disk_of(path: &Path) -> io::Result<PackageDisk> {
+    let space = filesystems::space(path).map_err(io::Error::other)?;
+    Ok(PackageDisk { used_bytes: space.used_bytes, available_bytes: space.available_bytes })
 }
 
 pub(super) fn hash_of(bytes: &[u8]) -> String {

@@ -9,6 +9,9 @@ use std::{
     time::Duration,
 };
 
+/// An undo has created it in the place of a stopped one.
+pub(super) const STOPPED_LABEL: &str = "org.hearten.stopped";
+
 /// The default of Docker and Podman.
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -305,7 +308,7 @@ impl Details {
 
     /// Whether an undo has created it in the place of a stopped one, and it has never run.
     pub(crate) fn is_left_stopped(&self) -> bool {
-        self.state.status == "created" && self.label(super::definition::STOPPED_LABEL).is_some()
+        self.state.status == "created" && self.label(STOPPED_LABEL).is_some()
     }
 
     pub(crate) fn name(&self) -> &str {

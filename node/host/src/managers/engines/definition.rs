@@ -2,7 +2,10 @@
 //!
 //! Its text has one line for each part that people compare. A comment at its end has the whole of it.
 
-use super::client::{ContainerError, Engine, SOCKETS};
+use super::{
+    answers::STOPPED_LABEL,
+    client::{ContainerError, Engine, SOCKETS},
+};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use std::{
@@ -13,8 +16,6 @@ use std::{
 
 /// The name of its image, if an undo had to give the ID.
 const IMAGE_LABEL: &str = "org.hearten.image";
-/// An undo has created it in the place of a stopped one.
-pub(super) const STOPPED_LABEL: &str = "org.hearten.stopped";
 const ID_CHARACTERS: usize = 8;
 const SHORT_ID_CHARACTERS: usize = 12;
 
