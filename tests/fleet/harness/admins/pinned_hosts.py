@@ -35,6 +35,12 @@ def start_in_the_past(host, at):
     return f"env {clock}"
 
 
+def is_same_change(pinned, row):
+    """A later release may hide more of a line."""
+    pattern = ".*".join(map(re.escape, "\n".join(row["lines"]).split("[redacted]")))
+    return all(pinned[key] == row[key] for key in ("at", "subject", "kind")) and re.fullmatch(pattern, "\n".join(pinned["lines"]))
+
+
 class Pin:
     """The paths that each host of a release has stored, and the answers of the first one."""
 
@@ -67,8 +73,7 @@ class Pin:
         wait_for("a complete mesh", scene.fleet.is_complete, pause=1)
         scene.ready()
         listed = json.loads(hosts[0].run(f"{past} {CHANGES}"))["changes"]
-        keys = ("at", "subject", "kind", "lines")
-        if lost := [one for one in answers["changes"] if not any(all(one[key] == row[key] for key in keys) for row in listed)]:
+        if lost := [one for one in answers["changes"] if not any(is_same_change(one, row) for row in listed)]:
             raise Harm(f"these changes are gone: {lost}")
         return answers, past
 
