@@ -110,7 +110,8 @@ def fault(fleet, host, service, what):
     host.run(f"systemctl kill --signal {'STOP' if what == 'frozen' else 'KILL'} {unit}; touch /run/fault")
     wait_for("the end of the service", lambda: not works() or not host.succeeds("find /run/fault -newermt '-3 seconds' | grep -q ."))
     wait_for("a repair or a message", lambda: problems() or is_over(), WITHIN, pause=2)
-    if service.hides_crash and what == "killed":
+    # The start would load the mistake.
+    if (service.hides_crash and what == "killed") or (what == "misconfigured" and "would then load" in " ".join(problems())):
         if not (asked := re.search(r"`(hearten approve \S+)`", " ".join(problems()))):
             raise Wrong(f"it did not ask first: {problems()}")
         fleet.provider.notifications.clear()

@@ -149,6 +149,12 @@ async fn explanation(daemon: &Daemon, id: IncidentId) -> Result<Explanation, Str
     }
 }
 
+/// After an approved start has failed. The findings behind its question lack the error of that start.
+pub(crate) async fn forget_findings(daemon: &Daemon, id: IncidentId, check: &Name) {
+    daemon.checks.investigated.incidents.lock().await.remove(&id);
+    daemon.checks.investigated.checks.lock().remove(check);
+}
+
 /// Redacts the findings, and keeps them as what people were told.
 async fn remember(
     daemon: &Daemon,

@@ -1,7 +1,10 @@
 //! The start or restart of a unit of systemd, once the gate has permitted it.
 
 use super::{Repair, check_of};
-use crate::steps::{healing, step_error::StepError, supervised_steps};
+use crate::{
+    changes::diagnoses,
+    steps::{healing, step_error::StepError, supervised_steps},
+};
 use node_host::{
     services::{Unfinished, UnitService},
     steps::supervisor::StepOrder,
@@ -39,6 +42,12 @@ impl Repair<'_> {
         match outcome {
             Outcome::Succeeded if unit.stays_up().await? => Ok(Some(done + &moved)),
             Outcome::Succeeded | Outcome::Failed => {
+                // A runbook that an operator has started has no check.
+                if self.has_approval()
+                    && let Ok((check, _)) = check_of(self.daemon, self.order)
+                {
+                    diagnoses::forget_findings(self.daemon, self.order.incident, &check.name).await;
+                }
                 let cause = self.excerpt(name, unit.last_lines().await).await;
                 let cause =
                     cause.unwrap_or_else(|| format!("{name} has failed at its start\n{output}"));
