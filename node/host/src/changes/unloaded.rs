@@ -43,11 +43,12 @@ use std::{
 /// The same load is computed from two clocks.
 const SAME_LOAD: Duration = Duration::from_secs(1);
 
-/// The entries whose inodes are newer than their load. A folder only shows that an entry may be gone.
+/// The entries whose inodes are newer than their load.
 #[derive(Default)]
 struct Newer {
     files: BTreeMap<String, NewerFile>,
-    has_folder: bool,
+    /// Only the record can tell what has happened: a folder is newer, or the clock was set back since a write.
+    needs_record: bool,
 }
 
 /// `configuration` has further paths of its settings. The paths of `undone` don't count.
@@ -74,9 +75,9 @@ pub async fn unloaded_edit(
         newer.files.retain(|path, _| !service.written.contains(path) && !is_log_path(path));
         Ok::<_, String>((newer, service, private))
     });
-    let (Newer { files: newer, has_folder }, service, private) =
+    let (Newer { files: newer, needs_record }, service, private) =
         search.await.map_err(|error| error.to_string())??;
-    if newer.is_empty() && !has_folder {
+    if newer.is_empty() && !needs_record {
         return Ok(None);
     }
     let mut recorder = Arc::clone(&changes.recorder).lock_owned().await;
@@ -211,8 +212,9 @@ impl Newer {
     fn add(&mut self, path: String, file: &Metadata, loaded: Timestamp, is_named: bool) {
         let whole = identity::last_change(Path::new(&path));
         let at = time_of(whole.unwrap_or_else(|| changed_at(file)));
-        if at > loaded && file.is_dir() && whole.is_none() {
-            self.has_folder = true;
+        let is_vague = (file.is_dir() && whole.is_none()) || at > wall_clock().plus(SAME_LOAD);
+        if at > loaded && is_vague {
+            self.needs_record = true;
         } else if at > loaded {
             let is_loaded_for_sure = is_named || !file.is_file();
             self.files.insert(path, NewerFile { at, uid: file.uid(), is_loaded_for_sure });
