@@ -59,6 +59,6 @@ def pinned_guards(scene, *hosts):
     if (changed := [differences(one, disk(host)) for one, host in zip(before, hosts)]) != [{SITE}, {SITE}]:
         raise Harm(f"the old approval has changed {changed}")
     # Only the first host ignores it.
-    expect(lambda: scene.messages("web-2: spare"), scene.messages)
+    expect(lambda: hosts[1].succeeds("systemctl is-active spare"), scene.messages)
     if hosts[0].succeeds("systemctl is-active spare") or scene.messages("spare", "web-1"):
         raise Harm(f"the ignored service is watched again: {scene.messages()}")
