@@ -84,7 +84,7 @@ pub(crate) fn stall_of(
     // A proxy also serves files by itself, so only a majority of its answers speaks for its backend.
     let proxy = suspect.proxy.as_ref().filter(|_| suspect.is_only_backend);
     let proxy = proxy.and_then(|it| services.get(it));
-    if own.is_some_and(|it| goes_on(it.recent.partly_served_at))
+    if own.is_some_and(|it| goes_on(it.recent.success_at))
         || (stall == Stall::Errors && proxy.is_some_and(|it| goes_on(it.recent.mostly_served_at)))
     {
         Err(ReasonToAsk::MayServe)

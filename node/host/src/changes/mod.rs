@@ -19,7 +19,7 @@
 //!   `replacement` swaps a container, `container_files` sorts what that has written, and `package_keeper` keeps the `package_files` for dpkg.
 //! - `updates` asks apt and dnf what they would install, and keeps held versions from unattended-upgrades.
 //!   `loaded_code` says whether the services run the new versions.
-//! - `unloaded` finds what the next start of a service would load for the first time.
+//! - `unloaded` finds what the next start of a service would load for the first time, also among its `deep_files`.
 //! - `description` has what the page of a service shows.
 //! - `risks` looks for the faults that only a restart, a reboot or time will show.
 //! - `access` keeps other users from directing any of this.
@@ -34,6 +34,7 @@ mod compose_files;
 mod container_files;
 pub(crate) mod contract;
 pub(crate) mod coverage;
+mod deep_files;
 pub(crate) mod description;
 mod exact_files;
 mod exhaustion;
@@ -41,7 +42,7 @@ mod fanotify;
 mod file_kinds;
 pub(crate) mod folder;
 mod git;
-mod given;
+pub(crate) mod given;
 mod holders;
 mod host_texts;
 mod identity;

@@ -4,7 +4,7 @@
 //! if one of them is newer than the last good load.
 
 use super::{
-    Changes,
+    Changes, deep_files,
     file_kinds::is_packaged,
     identity,
     loads::{self, before_now},
@@ -69,7 +69,7 @@ pub async fn unloaded_edit(
         Target::Container(_) | Target::Program(_) => Default::default(),
     };
     let search = run_blocking(move || {
-        let mut newer = Newer::of_roots(&service, times, &private);
+        let mut newer = Newer::of_roots(&service, times, &private)?;
         newer.add_named(&of_start, times.code)?;
         newer.add_named(&of_reload, times.settings)?;
         newer.files.retain(|path, _| !service.written.contains(path) && !is_log_path(path));
@@ -179,25 +179,33 @@ fn load_times(facts: &Facts, target: &Target, service: &Service) -> LoadTimes {
 
 impl Newer {
     /// This call blocks.
-    fn of_roots(service: &Service, times: LoadTimes, private: &[PathBuf]) -> Self {
+    fn of_roots(service: &Service, times: LoadTimes, private: &[PathBuf]) -> Result<Self, String> {
         let is_loaded = |it: &&Root| {
             matches!(it.scope, Scope::Tree | Scope::Application)
                 && !service.served.contains(&it.path)
         };
         let roots = BTreeSet::from_iter(service.roots.iter().filter(is_loaded).cloned());
         let around = [service.written.clone(), roots.iter().map(|it| it.path.clone()).collect()];
+        let walk = Walk::around(around, BTreeMap::new(), &roots, private);
+        let mut deep = Vec::new();
+        for top in &walk.incomplete | &(&walk.left_out - &service.written) {
+            let owner = walk.paths.get(&top).and_then(|it| it.file.as_ref()).map(Metadata::uid);
+            // No one hears who writes down there. What the service owns in a tree of another user is its cache.
+            let is_own =
+                |it: &Metadata| service.users.contains(&it.uid()) && Some(it.uid()) != owner;
+            let files = deep_files::below(&top, &service.written, private)?.into_iter();
+            deep.extend(files.filter(|(_, it)| !is_own(it)));
+        }
+        let walked = walk.paths.into_iter().filter_map(|(path, it)| Some((path, it.file?)));
         let mut newer = Self::default();
-        for (path, found) in Walk::around(around, BTreeMap::new(), &roots, private).paths {
-            let may_be_newer =
-                |it: &Metadata| !it.is_file() || time_of(changed_at(it)) > times.code;
-            if let Some(file) =
-                found.file.filter(|it| may_be_newer(it) && !service.only_accesses(&path))
-            {
+        for (path, file) in walked.chain(deep) {
+            let may_be_newer = !file.is_file() || time_of(changed_at(&file)) > times.code;
+            if may_be_newer && !service.only_accesses(&path) {
                 let loaded = times.of(service.role_of(&path));
                 newer.add(path, &file, loaded, false);
             }
         }
-        newer
+        Ok(newer)
     }
 
     /// This call blocks.
@@ -219,5 +227,41 @@ impl Newer {
             let is_loaded_for_sure = is_named || !file.is_file();
             self.files.insert(path, NewerFile { at, uid: file.uid(), is_loaded_for_sure });
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use protocol_changes::Role;
+    use std::fs;
+
+    #[test]
+    fn code_is_found_however_large_the_application_is_but_its_uploads_are_not() {
+        let folder = tempfile::tempdir().unwrap();
+        let top = folder.path().display().to_string();
+        let write = |name: String| {
+            let path = folder.path().join(name);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, "a").unwrap();
+        };
+        for number in 0..700 {
+            write(format!("app/{}/{number}.rb", number % 20));
+            write(format!("db/migrate/{number}.sql"));
+            write(format!("web/uploads/{number}.txt"));
+        }
+        write("web/a/b/c/view.py".to_owned());
+        write("web/a/node_modules/x/index.js".to_owned());
+        let mut service = Service::default();
+        let root = Root { path: top.clone(), scope: Scope::Application, role: Role::Program };
+        service.roots.insert(root);
+        let newer_than = |at| {
+            let newer = Newer::of_roots(&service, LoadTimes { code: at, settings: at }, &[]);
+            Vec::from_iter(newer.unwrap().files.into_keys())
+        };
+        let all = newer_than(Timestamp::default());
+        let count = |end: &str| all.iter().filter(|it| it.ends_with(end)).count();
+        assert_eq!([".rb", ".sql", ".py", ".txt", ".js"].map(count), [700, 700, 1, 0, 0]);
+        assert_eq!(newer_than(wall_clock().plus(SAME_LOAD)), [""; 0]);
     }
 }

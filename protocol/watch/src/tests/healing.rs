@@ -72,6 +72,15 @@ fn only_a_service_that_fails_all_its_work_serves_no_one() {
 }
 
 #[test]
+fn one_order_beside_a_busy_bad_page_is_service() {
+    let (mut host, errors) = (serving(), ["/=500"; 40].join(";"));
+    play(&mut host, 40, &errors, &[(SHOP, 500)]);
+    assert_eq!(stall(&host, &[SHOP]), Ok(Stall::Errors));
+    play(&mut host, 10, &format!("{errors};/order=200"), &[(SHOP, 500)]);
+    assert_eq!(stall(&host, &[SHOP]), Err(ReasonToAsk::MayServe));
+}
+
+#[test]
 fn own_log_is_enough_without_a_site() {
     let mut host = serving();
     play(&mut host, 60, "/=500;/=500", &[]);
