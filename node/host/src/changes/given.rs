@@ -107,10 +107,7 @@ pub(super) fn of_unit(
     }
     let folder = state.working_directory();
     let home = given.variables.iter().find_map(|variable| variable.strip_prefix("HOME="));
-    let hidden =
-        home.into_iter().flat_map(entries).filter(|it| it.to_string_lossy().contains("/."));
-    // The large ones belong to editors and shells.
-    let hidden = hidden.filter(|it| it.metadata().is_ok_and(|file| file.len() <= FILE_BYTES_MAX));
+    let hidden = home.into_iter().flat_map(hidden_files);
     let arguments = given.commands.iter().flatten().chain(&given.variables);
     let named =
         arguments.filter_map(|word| word.rsplit('=').next()).filter(|it| it.starts_with('/'));
@@ -164,6 +161,42 @@ pub(super) fn of_program(
     given
 }
 
+/// Adds the scripts of a job, and the closed files that they, its commands or its variables name. This call blocks.
+pub(crate) fn add_files_of_job(given: &mut Given, home: Option<&str>) {
+    let words = given.commands.iter().flatten().chain(&given.variables);
+    let mut paths = Vec::from_iter(words.flat_map(|it| paths_in(it, home)));
+    for script in paths.clone() {
+        // A large file is data, and a device may never end.
+        let is_small = script.metadata().is_ok_and(|it| it.is_file() && it.len() <= FILE_BYTES_MAX);
+        let text = is_small.then(|| fs::read(&script).ok()).flatten().unwrap_or_default();
+        if text.starts_with(b"#!") || is_code(&script.to_string_lossy()) {
+            paths.extend(paths_in(&protocol::text::decode_output(&text), home));
+        }
+    }
+    paths.extend(home.into_iter().flat_map(hidden_files));
+    // The large ones are what the job works on, such as a dump.
+    paths.retain(|it| it.metadata().is_ok_and(|file| file.len() <= FILE_BYTES_MAX));
+    add_closed_files(given, paths, &Service::default(), &[]);
+}
+
+fn paths_in(text: &str, home: Option<&str>) -> Vec<PathBuf> {
+    let words = text.split(|c: char| c.is_whitespace() || "\"'`=:;,()<>|&@".contains(c));
+    let path = |word: &str| {
+        let below_home = ["~/", "$HOME/", "${HOME}/"].iter().find_map(|it| word.strip_prefix(it));
+        let in_home = home.zip(below_home).map(|(home, rest)| Path::new(home).join(rest));
+        in_home.or_else(|| word.contains('/').then(|| PathBuf::from(word)))
+    };
+    let is_of_kernel =
+        |it: &PathBuf| ["/proc", "/sys", "/dev"].iter().any(|top| it.starts_with(top));
+    words.filter_map(path).filter(|it| !is_of_kernel(it)).collect()
+}
+
+fn hidden_files(home: &str) -> impl Iterator<Item = PathBuf> + use<> {
+    let hidden = entries(home).filter(|it| it.to_string_lossy().contains("/."));
+    // The large ones belong to editors and shells.
+    hidden.filter(|it| it.metadata().is_ok_and(|file| file.len() <= FILE_BYTES_MAX))
+}
+
 fn add_processes(given: &mut Given, proc: &Path, pids: &[i32]) {
     for pid in pids {
         let words = |file: &str| -> Vec<String> {
@@ -214,7 +247,7 @@ fn add_closed_files(
                 given.files.insert((path, text));
             }
             // The service's own data is no setting.
-            Closed::TooLarge(path) if !service.written.contains(&path) => {
+            Closed::Text(path, _) | Closed::TooLarge(path) if !service.written.contains(&path) => {
                 given.large_files.insert(path);
             }
             Closed::Text(..) | Closed::TooLarge(_) => {}
@@ -319,5 +352,17 @@ mod tests {
             Vec::from_iter(found.iter().map(|it| it.1.as_str())),
             ["one", "für", "two three"]
         );
+    }
+
+    #[test]
+    fn closed_file_beyond_the_budget_counts_as_unsearched() {
+        let (folder, mut given) = (tempfile::tempdir().unwrap(), Given::default());
+        let paths = Vec::from_iter((0..11).map(|it| folder.path().join(format!("{it}.ini"))));
+        for path in &paths {
+            fs::write(path, vec![b'a'; 64_000]).unwrap();
+            fs::set_permissions(path, fs::Permissions::from_mode(0o600)).unwrap();
+        }
+        add_closed_files(&mut given, paths, &Service::default(), &[]);
+        assert_eq!((given.files.len(), given.large_files.len()), (10, 1));
     }
 }
