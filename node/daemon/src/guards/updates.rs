@@ -208,11 +208,16 @@ async fn follow(daemon: &Daemon, mut update: Update) {
         passed = async { running.await; judge(daemon, &update).await } => passed,
         never = repeating => never,
     };
-    let Some(unloaded) = passed else {
+    let Some((packages, unloaded)) = passed else {
         return report(daemon, &update, UpdateStage::Unproven).await;
     };
-    update.unloaded = unloaded;
+    let whole = update.clone();
+    (update.packages, update.unloaded) = (packages, unloaded);
     report(daemon, &update, UpdateStage::Passed).await;
+    // What this host has left out still needs a first host.
+    if whole.packages != update.packages {
+        report(daemon, &whole, UpdateStage::Unproven).await;
+    }
     if !update.unloaded.is_empty() {
         tracing::info!(unloaded = ?update.unloaded, "these services still run the code from before the update");
         save(daemon, UNLOADED, update).await;
@@ -231,14 +236,15 @@ async fn report(daemon: &Daemon, update: &Update, stage: UpdateStage) {
     }
 }
 
-/// `None` unless the services have served with the update.
-async fn judge(daemon: &Daemon, update: &Update) -> Option<Unloaded> {
+/// The versions that it has installed. `None` unless the services have served with them.
+async fn judge(daemon: &Daemon, update: &Update) -> Option<(Packages, Unloaded)> {
     let (left, mut installed) = (pending().await, update.packages.clone());
     installed.retain(|name, version| left.get(name) != Some(version));
     if installed.is_empty() {
         return None;
     } else if has_served(daemon, update.unwell.clone()).await {
-        return Some(unloaded(daemon, &installed).await);
+        let unloaded = unloaded(daemon, &installed).await;
+        return Some((installed, unloaded));
     }
     let failed_at = Instant::now();
     while failed_at.elapsed() < HELD_WITHIN

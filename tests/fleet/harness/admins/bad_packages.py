@@ -89,6 +89,18 @@ def automatic_updates(scene, *hosts):
     return message
 
 
+@situation(hosts=THREE, seconds=400, downloads=UPDATER)
+def excluded_on_the_first_host(scene, first, *others):
+    """The first host excludes the bad package, and installs another one. So the bad one still needs a first host."""
+    good = prepare(scene, [first, *others])
+    put(first, "/etc/apt/apt.conf.d/30excluded", 'Unattended-Upgrade::Package-Blacklist { "shop"; };')
+    publish([first, *others], 2, good + "nonsense;\n")
+    update([first])
+    must_have([first], ["1", "2"])
+    update(others)
+    must_have(others, ["1", "2"], ["2", "2"])
+
+
 @situation(hosts=THREE[:2], seconds=300, downloads=UPDATER)
 def updates_from_cron(scene, *hosts):
     """unattended-upgrades takes turns without its unit too. Without a leader, it just runs."""
