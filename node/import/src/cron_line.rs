@@ -15,6 +15,34 @@ pub fn without_hook(command: &[u8]) -> Option<&[u8]> {
     Some(split_once(command.strip_prefix(HOOK_START.as_bytes())?, HOOK_END)?.1)
 }
 
+/// Whether the crontab also has this line without its hook. A tool that misses its own line adds it again.
+pub(crate) fn has_twin(line: &[u8], crontab: &[u8]) -> bool {
+    let bare = split_once(line, HOOK_START)
+        .filter(|_| !line.trim_ascii().starts_with(b"#"))
+        .and_then(|(head, rest)| Some([head, split_once(rest, HOOK_END)?.1].concat()));
+    // With other variables, it is another job.
+    let lines = Vec::from_iter(lines_of(crontab));
+    let is_variable = |it: &&[u8]| {
+        !it.trim_ascii().starts_with(b"#") && variable(&String::from_utf8_lossy(it)).is_some()
+    };
+    let mut parts = lines.split(is_variable);
+    bare.is_some_and(|bare| parts.any(|it| it.contains(&line) && it.contains(&&bare[..])))
+}
+
+/// Whether cron also runs this job from a line without the hook. `None` if the crontab doesn't have the job.
+pub fn runs_twice(job: &str, crontab: &[u8]) -> Option<bool> {
+    let mut own = lines_of(crontab).filter(|it| {
+        !it.trim_ascii().starts_with(b"#") && job_name_in(it).is_some_and(|name| name == job)
+    });
+    let first = own.next()?;
+    // The hook can't tell which of several lines has called it.
+    Some(own.next().is_none() && has_twin(first, crontab))
+}
+
+fn lines_of(crontab: &[u8]) -> impl Iterator<Item = &[u8]> {
+    crontab.split(|byte| *byte == b'\n')
+}
+
 pub(crate) fn split_once<'a>(text: &'a [u8], sign: &str) -> Option<(&'a [u8], &'a [u8])> {
     let at = text.windows(sign.len()).position(|it| it == sign.as_bytes())?;
     Some((&text[..at], &text[at + sign.len()..]))

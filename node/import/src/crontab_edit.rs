@@ -3,13 +3,13 @@
 use crate::{
     NoteKind,
     cron::{CronOptions, Crontab},
-    cron_line::{JobLine, job_name_in, variable, without_hook},
+    cron_line::{JobLine, has_twin, job_name_in, variable, without_hook},
     cron_managers::Managers,
     cron_quoted::{earlier_line, is_copy_of, unquoted},
     files::File,
     output::Output,
 };
-use std::{fs, io, path::Path};
+use std::{collections::BTreeMap, fs, io, path::Path};
 
 #[derive(Debug, Clone, Default)]
 pub struct CrontabEdit {
@@ -40,8 +40,8 @@ struct Line {
     manager: Option<usize>,
 }
 
-fn read_lines(bytes: &[u8], ended: &mut Vec<String>) -> Vec<Line> {
-    let mut lines = (1..).zip(bytes.split(|byte| *byte == b'\n')).peekable();
+fn read_lines(crontab: &[u8], ended: &mut Vec<String>) -> Vec<Line> {
+    let mut lines = (1..).zip(crontab.split(|byte| *byte == b'\n')).peekable();
     let (mut all, mut managers) = (Vec::<Line>::new(), Managers::default());
     while let Some((number, line)) = lines.next() {
         let restored =
@@ -54,7 +54,9 @@ fn read_lines(bytes: &[u8], ended: &mut Vec<String>) -> Vec<Line> {
         let (bytes, earlier_name) = restored.unwrap_or_else(|| (line.to_vec(), None));
         // Ansible has replaced our comment with its job, so the job runs twice.
         let managed = all.last().filter(|it| it.manager.is_some());
-        if managed.zip(unquoted(&bytes)).is_some_and(|(it, copy)| is_copy_of(&copy, &it.bytes)) {
+        if managed.zip(unquoted(&bytes)).is_some_and(|(it, copy)| is_copy_of(&copy, &it.bytes))
+            || has_twin(&bytes, crontab)
+        {
             ended.extend(job_name_in(&bytes));
             continue;
         }
@@ -81,14 +83,18 @@ pub fn watched_crontab(
         left_alone.or(edit.before.contains(&b'\r').then_some("it has Windows line ends"));
     let (file, mut out, mut new_lines) = (File::read(path)?, Output::default(), Vec::new());
     let mut crontab = Crontab::new(&file, options, &mut out);
-    for Line { number, bytes, earlier_name, manager } in read_lines(&edit.before, &mut edit.ended) {
+    let lines = read_lines(&edit.before, &mut edit.ended);
+    // A watched copy of such a line would give way to it.
+    let managers =
+        BTreeMap::from_iter(lines.iter().filter_map(|it| Some((it.bytes.clone(), it.manager?))));
+    for Line { number, bytes, earlier_name, .. } in lines {
         // A line of `import cron` keeps its name, because the operator's own file has its check.
         let (bare, imported_name) =
             unquoted(&bytes).map_or_else(|| (bytes.clone(), None), |it| (it, job_name_in(&bytes)));
         let (at, text) = (file.at(number), String::from_utf8_lossy(bare.trim_ascii()));
         let is_job = !text.starts_with('#') && !crontab.read_variable(&at, &text, &mut out);
         let is_new = is_job && is_wanted(&text) && job_name_in(&bare).is_none();
-        let managed = manager.map(|line| {
+        let managed = managers.get(&bytes).map(|line| {
             format!("another tool manages it, as line {line} shows: give that tool the line from `hearten import cron`")
         });
         let watched = match left_alone.map(str::to_owned).or(managed) {
@@ -226,6 +232,27 @@ mod tests {
             # Lines below here are managed by Salt, do not edit\n# d\n@daily /managed\n";
         let watched = edited(crontab, watch);
         assert_eq!((names(&watched), watched.notes.len()), (vec!["one", "two", "three"], 5));
+    }
+
+    #[test]
+    fn job_that_a_tool_has_added_again_runs_once() {
+        let (bare, job) = ("0 2 * * * /srv/bill\n", "a-user-root-bill");
+        let hooked = format!("0 2 * * * {}/srv/bill\n", hook("bill"));
+        let runs_twice =
+            |more: &str| crate::cron_line::runs_twice(job, format!("{hooked}{more}").as_bytes());
+        let look_alikes = [
+            "",
+            "0 3 * * * /srv/bill",
+            "#0 2 * * * /srv/bill",
+            "0 2 * * * /srv/bill -a",
+            "A=b\n0 2 * * * /srv/bill",
+        ];
+        assert_eq!(look_alikes.map(runs_twice), [Some(false); 5]);
+        assert_eq!(runs_twice(bare), Some(true));
+        assert_eq!(crate::cron_line::runs_twice(job, bare.as_bytes()), None);
+        let restored = edited(format!("{hooked}{bare}"), unwatched_crontab);
+        assert_eq!((restored.after, restored.ended), (bare.into(), vec![job.to_owned()]));
+        assert_eq!(names(&edited(format!("{bare}#Ansible: a\n{bare}"), watch)), [""; 0]);
     }
 
     #[test]

@@ -28,7 +28,7 @@ pub use output::{Import, Note, NoteKind};
 pub mod internal {
     pub use crate::{
         cron::without_crontab_lines,
-        cron_line::without_hook,
+        cron_line::{runs_twice, without_hook},
         cron_script::{discarded_errors, end_of_guards, job_programs},
         crontab_edit::{CrontabEdit, WatchedJob, unwatched_crontab, watched_crontab},
         shell::command_words,

@@ -57,6 +57,17 @@ impl Job<'_> {
         )
     }
 
+    /// Reports why the command doesn't run. Cron must see no failure.
+    fn give_way(&self, reason: &str) -> u8 {
+        let (job, output, quote) = (self.name.to_owned(), reason.to_owned(), reason.to_owned());
+        let report =
+            JobReport { job, signal: Signal::Fail(None), run: rand::random(), output, quote };
+        if let Err(failure) = job_socket::send(self.data, &report) {
+            cron_hook::log(&format!("job \"{}\": {reason}; not reported: {failure}", self.name));
+        }
+        0
+    }
+
     fn run(&self) -> u8 {
         let Self { data, name: job, command, is_of_cron } = *self;
         let (log, mut command, mut taps) =

@@ -29,7 +29,7 @@ pub fn all() -> impl Iterator<Item = PathBuf> {
     CRONTABS.into_iter().flat_map(crate::inventory::paths).filter(|it| it.is_file())
 }
 
-pub(crate) fn read_by_cron() -> impl Iterator<Item = PathBuf> {
+pub fn read_by_cron() -> impl Iterator<Item = PathBuf> {
     all().filter(|it| why_cron_skips(it).is_none())
 }
 

@@ -8,17 +8,22 @@ use super::Job;
 use crate::cli::format;
 use data_encoding::HEXLOWER;
 use node_api::{Exit, Failure};
-use node_import::internal::without_hook;
+use node_host::survey::crontabs::read_by_cron;
+use node_import::internal::{runs_twice, without_hook};
 use serde::{Deserialize, Serialize};
 use std::{
     ffi::{OsStr, OsString},
     fs, io,
     os::unix::{ffi::OsStrExt, net::UnixDatagram, process::parent_id},
     path::Path,
+    process::Command,
 };
 
 /// The variable that has a [`Handover`].
 pub(super) const HANDOVER: &str = "HEARTEN_CRON_JOB";
+
+const DOUBLED: &str = "its crontab has this job a second time, without the hook, so only that line runs it: \
+    remove the watched one with `hearten unwatch --cron FILE`";
 
 /// A warning of the facility "cron".
 const SYSLOG_PRIORITY: u8 = 76;
@@ -66,7 +71,16 @@ pub(in crate::cli) fn run_if_handed_over() -> Option<u8> {
     let bytes = HEXLOWER.decode(std::env::var_os(HANDOVER)?.as_bytes()).ok()?;
     let Handover { data, job, shell, script } = serde_json::from_slice(&bytes).ok()?;
     let command = [shell, "-c".into(), script];
-    Some(Job { data: Path::new(&data), name: &job, command: &command, is_of_cron: true }.run())
+    let job = Job { data: Path::new(&data), name: &job, command: &command, is_of_cron: true };
+    Some(if has_second_line(job.name) { job.give_way(DOUBLED) } else { job.run() })
+}
+
+/// In doubt, the job runs.
+fn has_second_line(job: &str) -> bool {
+    let files = read_by_cron().filter_map(|it| fs::read(it).ok());
+    // Only this program can read the crontab of a user.
+    let own = std::iter::once_with(|| Command::new("crontab").arg("-l").output());
+    files.chain(own.flatten().map(|it| it.stdout)).find_map(|it| runs_twice(job, &it)) == Some(true)
 }
 
 /// Cron would mail anything on standard error.

@@ -157,6 +157,23 @@ def watch_cron(scene, host):
     return printed
 
 
+@situation(seconds=200)
+def cron_line_is_added_again(scene, host):
+    """A tool misses its own line, and adds it again, for root and for a user. A copy that cron skips stops no job."""
+    again = ("grep -qxF '* * * * * root date >>/tmp/of-root' /etc/cron.d/shop || echo '* * * * * root date >>/tmp/of-root' >>/etc/cron.d/shop; "
+             "(crontab -u www-data -l || true; echo '* * * * * date >>/tmp/of-user') | crontab -u www-data -")
+    put(host, "/etc/cron.d/other", "* * * * * root date >>/tmp/of-other")
+    host.run(again)
+    scene.protect()
+    host.run("cp /etc/cron.d/other /etc/cron.d/a.old; hearten watch --cron --yes; cat /etc/cron.d/other >>/etc/cron.d/a.old")
+    host.run(f"{again}; systemctl enable --now cron")
+    expect(lambda: all(name in "".join(scene.problems("a second time")) for name in ("shop-date", "www-data-date")), scene.messages, 200)
+    expect(lambda: host.succeeds("test -s /tmp/of-root -a -s /tmp/of-user -a -s /tmp/of-other"), scene.messages)
+    if twice := host.run("for name in root user; do cut -d : -f 1,2 /tmp/of-$name | uniq -d; done").strip():
+        raise Harm(f"a job has run twice at {twice}")
+    return scene.problems()[0]
+
+
 @situation(seconds=300, on_request=True)
 def same_with_cron(scene, host):
     """Cron mails the same for watched jobs as before. A package's job, one of Ansible, and one that cron skips stay unwatched."""
