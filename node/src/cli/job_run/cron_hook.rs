@@ -22,8 +22,7 @@ use std::{
 /// The variable that has a [`Handover`].
 pub(super) const HANDOVER: &str = "HEARTEN_CRON_JOB";
 
-const DOUBLED: &str = "its crontab has this job a second time, without the hook, so only that line runs it: \
-    remove the watched one with `hearten unwatch --cron FILE`";
+const DOUBLED: &str = "its crontab has it a second time, so only that line runs it: use `hearten unwatch --cron FILE`";
 
 /// A warning of the facility "cron".
 const SYSLOG_PRIORITY: u8 = 76;

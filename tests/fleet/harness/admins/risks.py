@@ -167,8 +167,10 @@ def cron_line_is_added_again(scene, host):
     scene.protect()
     host.run("cp /etc/cron.d/other /etc/cron.d/a.old; hearten watch --cron --yes; cat /etc/cron.d/other >>/etc/cron.d/a.old")
     host.run(f"{again}; systemctl enable --now cron")
-    expect(lambda: all(name in "".join(scene.problems("a second time")) for name in ("shop-date", "www-data-date")), scene.messages, 200)
-    expect(lambda: host.succeeds("test -s /tmp/of-root -a -s /tmp/of-user -a -s /tmp/of-other"), scene.messages)
+    if not happens(lambda: all(name in "".join(scene.problems("a second time")) for name in ("shop-date", "www-data-date"))):
+        raise Missed(f"no message tells of the second lines: {scene.messages()}")
+    if not happens(lambda: host.succeeds("test -s /tmp/of-root -a -s /tmp/of-user -a -s /tmp/of-other")):
+        raise Harm(f"a job has not run: {host.run('ls /tmp')}")
     if twice := host.run("for name in root user; do cut -d : -f 1,2 /tmp/of-$name | uniq -d; done").strip():
         raise Harm(f"a job has run twice at {twice}")
     return scene.problems()[0]
