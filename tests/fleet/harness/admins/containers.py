@@ -11,6 +11,8 @@ DOCKER = {"engine": "docker", "packages": ["docker.io", "busybox-static"]}
 PODMAN = {"engine": "podman", "packages": ["podman", "runc", "busybox-static"]}
 # The first process of a container ignores SIGTERM unless it has a handler.
 DEAF = "exec sleep 9000"
+# Without a port or a restart policy, a container may be a job.
+SERVES = "--publish 127.0.0.1:8080:80"
 AWAIT_FAULT = "while [ ! -e /shared/fault ]; do sleep 1; done"
 
 
@@ -54,7 +56,7 @@ class Container:
 @situation(**PODMAN, seconds=40)
 def crash(scene, host):
     """SIGKILL from outside the engine ends a service of Compose."""
-    app = Container(host, "storefront", options=compose("storefront"))
+    app = Container(host, "storefront", options=f"{compose('storefront')} {SERVES}")
     scene.protect()
     app.crash()
     scene.repairs(app)
@@ -85,7 +87,7 @@ def kill(scene, host):
 @situation(**DOCKER, seconds=60)
 def crash_after_reload(scene, host):
     """`kill --signal HUP` only reloads a container. A later crash is still a crash."""
-    app = Container(host, "storefront", options=compose("storefront"))
+    app = Container(host, "storefront", options=f"{compose('storefront')} {SERVES}")
     scene.protect()
     app.command("kill --signal HUP")
     scene.leaves_alone(app, seconds=20)
@@ -159,7 +161,7 @@ def loop_named(scene, host):
 def unhealthy(scene, host):
     """A container runs, but fails its health check. It is restarted once, and no one is woken."""
     app = Container(host, "storefront", f"rm -f /shared/fault; {DEAF}",
-                    "--stop-timeout 1 --health-cmd 'test ! -e /shared/fault' --health-interval 5s --health-retries 1")
+                    f"{SERVES} --stop-timeout 1 --health-cmd 'test ! -e /shared/fault' --health-interval 5s --health-retries 1")
     if host.engine == "podman":
         # Podman leaves this to a timer of systemd.
         host.spawn(f"sh -c 'while :; do podman healthcheck run {app.name}; sleep 5; done'")
@@ -200,7 +202,7 @@ def paused_and_removed(scene, host):
 @situation(**PODMAN, seconds=60)
 def unseen_crash(scene, host):
     """A container crashes while the agent is not running."""
-    app = Container(host, "storefront")
+    app = Container(host, "storefront", options=SERVES)
     scene.protect()
     wait_until(host, "grep storefront /var/lib/hearten/services.json")
     host.stop_agent()

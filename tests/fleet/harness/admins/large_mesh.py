@@ -45,8 +45,7 @@ def member_with_a_slice(scene, voter, gossiping, host):
     scene.repairs(web)
     scene.leaves_alone(shop)
 
-    host.run(f"echo ';' >>{SITE}")
-    web.crash()
+    host.run(f"echo ';' >>{SITE}; ! systemctl restart nginx")
     voter.run(re.search(APPROVAL, scene.reports(web, SITE, APPROVAL))[1])
     if not happens(web.works):
         raise Missed(f"the change was not undone: {scene.messages()}")
