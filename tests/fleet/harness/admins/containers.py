@@ -26,7 +26,9 @@ class Container:
 
     def __init__(self, host, name, script=DEAF, options=""):
         self.host, self.name, self.word = host, name, name
-        host.run(f"""{host.engine} run --detach --name {name} --network none --cgroup-parent /{host.fleet.cgroup}/containers \
+        # Podman drops the ports of a container without a network.
+        network = "ns:/proc/1/ns/net" if host.engine == "podman" and SERVES in options else "none"
+        host.run(f"""{host.engine} run --detach --name {name} --network {network} --cgroup-parent /{host.fleet.cgroup}/containers \
             --volume /run/shared:/shared {options} localhost/tools sh -c {shlex.quote(f'echo start >>/shared/{name}; {script}')}""")
         wait_until(host, f"test -s /run/shared/{name}")
         self.remember()
