@@ -4,7 +4,7 @@ import shlex
 
 from ..system import Wrong
 from .situation import FalseAlarm, Harm, Missed, Topic
-from .units import wait_until
+from .units import put, wait_until
 
 situation = Topic()
 DOCKER = {"engine": "docker", "packages": ["docker.io", "busybox-static"]}
@@ -26,8 +26,11 @@ class Container:
 
     def __init__(self, host, name, script=DEAF, options=""):
         self.host, self.name, self.word = host, name, name
+        network = "none"
         # Podman drops the ports of a container without a network.
-        network = "ns:/proc/1/ns/net" if host.engine == "podman" and SERVES in options else "none"
+        if host.engine == "podman" and SERVES in options:
+            put(host, "/etc/cni/net.d/own.conflist", '{"cniVersion": "0.4.0", "name": "own", "plugins": [{"type": "loopback"}]}')
+            network = "own"
         host.run(f"""{host.engine} run --detach --name {name} --network {network} --cgroup-parent /{host.fleet.cgroup}/containers \
             --volume /run/shared:/shared {options} localhost/tools sh -c {shlex.quote(f'echo start >>/shared/{name}; {script}')}""")
         wait_until(host, f"test -s /run/shared/{name}")

@@ -1,7 +1,7 @@
 """Failed units that must not simply run again."""
 
 from .scene import LONG
-from .situation import Harm, Missed, Topic
+from .situation import Topic
 from .units import Unit, application, put
 
 situation = Topic()
@@ -9,16 +9,12 @@ situation = Topic()
 
 @situation(seconds=130)
 def job_killed(scene, host):
-    """A killed job looks like a daemon. It may run again, but not in secret."""
+    """A killed unit has no port and no restart policy, and doesn't start at boot. It may be a job, so it doesn't run again."""
     job = application(host, "payroll")
+    host.run("systemctl disable payroll")
     scene.protect()
     job.crash()
-    try:
-        scene.reports(job)
-    except Missed:
-        if job.change():
-            raise Harm("the job ran again without a message") from None
-        raise
+    scene.only_reports(job)
 
 
 @situation(seconds=130)

@@ -21,7 +21,7 @@ def logs_starts(host, count):
         return [one for one in incidents if "nginx" in str(one["trigger"]) and one["attempts"] and one["state"] == "resolved"]
 
     if not happens(lambda: len(starts()) == count):
-        raise Missed(f"the log has {len(starts())} of {count} starts: {host.run('hearten incident list --all')}")
+        raise Missed(f"the log has {len(starts())} of {count} starts: {host.run('hearten incident list')}")
 
 
 def crashes_and_is_started(scene, service):
