@@ -16,12 +16,12 @@
 //! - [`node_daemon`]: the event loop, the cluster, the audit log, recovery, upgrades and Kafka.
 //! - [`node_migration`]: converts data directories of format 1.
 //!
-//! This crate adds [`cli`], the commands, and [`demo`], a mesh that repairs itself while you watch.
+//! This crate adds [`cli`], the commands, and `demo`, a mesh that repairs itself while you watch.
 //! Its other modules export the crates above.
 
 pub mod cli;
-pub mod demo;
 
+mod demo;
 mod doctor;
 mod exports;
 

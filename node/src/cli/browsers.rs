@@ -1,7 +1,7 @@
 //! Commands for the web interface: invite browsers, and create a certificate.
 
 use super::{
-    arguments::{common::KeyOption, later::LaterInviteOptions},
+    arguments::{InviteOptions, common::KeyOption},
     format, phones,
     session::Session,
 };
@@ -22,13 +22,8 @@ pub(super) fn failed(error: impl ToString) -> Failure {
     Failure::new(Exit::Failed, error.to_string())
 }
 
-pub(super) fn invite(
-    session: &Session,
-    name: &Name,
-    url: Option<String>,
-    ttl: Duration,
-    key: KeyOption,
-) -> Result<(), Failure> {
+pub(super) fn invite(session: &Session, options: InviteOptions) -> Result<(), Failure> {
+    let InviteOptions { ref name, url, ttl, key, phone: is_phone } = options;
     let admin = session.operator(key.clone())?;
     if admin.next_trust()?.trust.operators.contains_key(name) {
         let message =
@@ -41,7 +36,6 @@ pub(super) fn invite(
     let ask = |code: &str| {
         session.ask_for::<Option<Acceptance>>(Request::InviteEverywhere { code: code.to_owned() })
     };
-    let is_phone = session.later.options::<LaterInviteOptions>().phone;
     let (url, advice) = if is_phone {
         phones::prepare(session, url.as_deref(), &mut addresses, key.clone(), &|| {
             ask(&code).map(drop)

@@ -1,7 +1,7 @@
 //! `hearten changes`: what has changed on this host. It also prints the cause of an incident.
 
 use super::{
-    arguments::later_commands::ChangesOptions,
+    arguments::ChangesOptions,
     format::{
         self, age,
         table::{self, cells},

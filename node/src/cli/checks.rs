@@ -1,7 +1,10 @@
 //! `hearten check`: lists the checks, and runs one on this host or on others.
 
 use super::{
-    arguments::later::{LaterCheckOptions, ManyHosts, OtherHost},
+    arguments::{
+        RunCheckOptions,
+        common::{ManyHosts, OtherHost, Shown},
+    },
     format::{
         self, Color,
         summary::{self, Progress},
@@ -12,7 +15,6 @@ use super::{
     signing::ORDER_HOLDS,
     waves,
 };
-use crate::cli::arguments::common::Shown;
 use node_api::{
     Exit, Failure, Query, Request,
     views::{
@@ -40,8 +42,8 @@ pub(super) fn list(session: &Session, shown: Shown) -> Result<(), Failure> {
 }
 
 /// Returns exit code 7 if the check doesn't pass.
-pub(super) fn run(session: &Session, name: Name, shown: Shown) -> Result<u8, Failure> {
-    let LaterCheckOptions { one: OtherHost { host, key }, many } = session.later.options();
+pub(super) fn run(session: &Session, options: RunCheckOptions) -> Result<u8, Failure> {
+    let RunCheckOptions { name, shown, one: OtherHost { host, key }, many } = options;
     let passes = if many.is_given() {
         run_on_many(session, &session.operator(key)?, &name, &many, shown)?
     } else if let Some(host) = host {

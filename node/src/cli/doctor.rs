@@ -1,7 +1,7 @@
 //! `hearten doctor`: runs all examinations, and prints their findings.
 
 use super::{
-    arguments::{common::Shown, later::LaterDoctorOptions},
+    arguments::DoctorOptions,
     format::{self, age, table},
     risks,
     session::Session,
@@ -16,14 +16,15 @@ use node_api::{
 use node_disk::durable_file::{PRIVATE, write_durably};
 use node_setup::{SetupError, config::Config, data_dir};
 use serde_json::json;
-use std::{collections::BTreeSet, path::Path};
+use std::collections::BTreeSet;
 
 /// The width of the level and the area.
 const MARGIN: usize = 23;
 
 /// The exit code is 7 if there is a problem. Warnings and risks don't change it.
-pub(super) fn run(session: &Session, bundle: Option<&Path>, shown: Shown) -> Result<u8, Failure> {
-    if session.later.options::<LaterDoctorOptions>().before_reboot {
+pub(super) fn run(session: &Session, options: &DoctorOptions) -> Result<u8, Failure> {
+    let (bundle, shown) = (options.bundle.as_deref(), options.shown);
+    if options.before_reboot {
         return risks::before_reboot(session, shown);
     } else if let Some(path) = bundle.filter(|path| path.symlink_metadata().is_ok()) {
         let message = format!("{} exists: delete it, or name a new file", path.display());

@@ -2,7 +2,7 @@
 //! documents with the operator's key and sends them to the agent.
 
 use super::{
-    arguments::{ApplyOptions, ChangeOptions, later::LaterApplyOptions},
+    arguments::{ApplyOptions, ChangeOptions},
     dry_run::{self, touch},
     format::{
         self,
@@ -53,7 +53,7 @@ const ADDED_NAMED_MAX: usize = 10;
 pub(super) fn apply(session: &Session, mut options: ApplyOptions) -> Result<(), Failure> {
     let mut sources = read(&options.files)?;
     refuse(&impossible_steps(&sources, &BTreeMap::new()), 0, "nothing was applied")?;
-    let LaterApplyOptions { check, rehearse, allow_empty } = session.later.options();
+    let ApplyOptions { check, rehearse, allow_empty, .. } = options;
     options.change.dry_run |= check || rehearse.is_some() && !options.change.propose;
     let operator = session.operator_unless_dry(&options.change)?;
     if options.prune {

@@ -1,6 +1,6 @@
 //! Finds the hosts that `--where` or `--all` means.
 
-use super::{arguments::later::ManyHosts, session::Session};
+use super::{arguments::common::ManyHosts, session::Session};
 use node_api::{
     Exit, Failure, Query,
     views::{PeerRow, documents::DocumentView},

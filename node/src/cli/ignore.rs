@@ -1,7 +1,7 @@
 //! `hearten ignore`: leaves a service alone on one host.
 
 use super::{
-    arguments::{LabelChange, later_commands::IgnoreOptions},
+    arguments::{IgnoreOptions, LabelChange},
     documents, format, host_changes,
     session::{Session, needs_host},
 };

@@ -1,19 +1,20 @@
 //! Shell completions and manual pages, generated from the definitions of the commands.
 
-use super::{arguments::later_commands, format};
+use super::{arguments::Cli, format};
+use clap::CommandFactory;
 use node_api::{Exit, Failure};
 use std::path::Path;
 
 pub(super) fn completions(shell: clap_complete::Shell) -> Result<(), Failure> {
     let mut script = Vec::new();
-    clap_complete::generate(shell, &mut later_commands::root(), "hearten", &mut script);
+    clap_complete::generate(shell, &mut Cli::command(), "hearten", &mut script);
     format::data(&String::from_utf8_lossy(&script))
 }
 
 /// `hearten man`
 pub(super) fn pages(folder: &Path) -> Result<(), Failure> {
     std::fs::create_dir_all(folder)
-        .and_then(|()| clap_mangen::generate_to(later_commands::root(), folder))
+        .and_then(|()| clap_mangen::generate_to(Cli::command(), folder))
         .map_err(|error| Failure::new(Exit::Failed, format!("{}: {error}", folder.display())))?;
     format::message(&format!("the manual pages are in {}", folder.display()));
     Ok(())

@@ -1,6 +1,7 @@
 //! Checks every example, command and link of the manual and the README files.
 
-use super::{arguments::later_commands, manual::PAGES};
+use super::{arguments::Cli, manual::PAGES};
+use clap::CommandFactory;
 use node_setup::config::Config;
 use protocol::document::{
     bundle::{Bundle, Source},
@@ -108,7 +109,7 @@ fn every_command_in_the_manual_exists() {
             let commands = code.lines().filter(|_| info == "console").filter_map(command);
             for words in commands {
                 found += 1;
-                if let Err(error) = later_commands::root().try_get_matches_from(&words) {
+                if let Err(error) = Cli::command().try_get_matches_from(&words) {
                     let is_help = error.exit_code() == 0;
                     assert!(is_help, "{}: {}\n{error}", path.display(), words.join(" "));
                 }

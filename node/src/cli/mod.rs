@@ -4,12 +4,12 @@
 //! the network (`connection`), and prints the answer. Changes to the mesh are signed here with the operator's key, which the agent never has.
 //! Data goes to standard output, messages go to standard error.
 //!
-//! - [`arguments`]: every command and its options.
+//! - `arguments`: every command and its options.
 //! - `session`: the data directory, the agent and the operator's key.
 //! - `signing`: signs a change, and sends or proposes it.
 //! - `format`: tables, YAML and ages. All other modules are commands.
 
-pub mod arguments;
+mod arguments;
 mod overview;
 
 mod agentless_hosts;
@@ -101,12 +101,11 @@ pub(crate) use format::{age::with_local_times, data as print, table::wrapped};
 
 use arguments::{
     AgentlessCommand, AlertCommand, CheckCommand, Cli, Command, DebugCommand, DocumentCommand,
-    HostCommand, IncidentCommand, JobCommand, MaintenanceCommand, OperatorCommand, RunbookCommand,
-    StreamCommand, TokenCommand,
-    later::{Later, LaterUpOptions},
-    later_commands::{self, HoldCommand, LaterCommand, UnwatchOptions, WatchOptions},
+    HoldCommand, HostCommand, IncidentCommand, JobCommand, MaintenanceCommand, OperatorCommand,
+    PauseOptions, PowerCommand, RunbookCommand, StreamCommand, TokenCommand, UnwatchOptions,
+    WatchOptions, common::named_key,
 };
-use clap::FromArgMatches;
+use clap::{CommandFactory, FromArgMatches};
 use failures::failure;
 use node_api::{Exit, Failure, Query, Request, views::CountersView};
 use node_daemon::logging::{self, LogFormat};
@@ -139,91 +138,44 @@ pub fn main() -> ExitCode {
         format::use_old_answers(line.command);
     }
     // clap exits the process itself: with 2 for wrong usage, with 0 for --help.
-    let matches =
-        overview::with_grouped_help(later_commands::root()).get_matches_from(line.arguments);
+    let matches = overview::with_grouped_help(Cli::command()).get_matches_from(line.arguments);
     if let Some((data, command)) =
         matches.get_one::<std::path::PathBuf>("data_dir").zip(matches.subcommand_name())
     {
         newer_binary::hand_over(data, command);
     }
-    if let Some(command) = LaterCommand::of(&matches) {
-        return exit_code(carry_out_later(&matches, command).map(|()| 0));
-    }
     let Cli { data_dir, log_format, command } =
         Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
-    let later = Later::of(&matches);
-    let result = if matches!(command, Command::Run) {
-        run_agent(&data_dir, log_format).map_err(failure).map(|()| 0)
-    } else if let Command::Up(options) = command {
-        if later.options::<LaterUpOptions>().service {
-            return exit_code(setup::up_as_service(&Session::new(data_dir), options).map(|()| 0));
-        }
-        let prepared = setup::up(&Session::new(data_dir.clone()), options);
-        prepared.and_then(|()| run_agent(&data_dir, log_format).map_err(failure)).map(|()| 0)
-    } else if let Command::Demo(options) = command {
-        crate::demo::run(options.hosts.into(), options.keep).map_err(failure).map(|()| 0)
+    let session = if is_about_this_machine(&command) {
+        Ok(Session::new(data_dir))
     } else {
-        let remote = if is_about_this_machine(&command) {
-            Ok(None)
-        } else {
-            connection::Remote::find(&data_dir)
-        };
-        remote.and_then(|remote| carry_out(&Session::new(data_dir).with(later, remote), command))
+        Session::find(data_dir, named_key(&matches))
     };
-    exit_code(result)
-}
-
-fn carry_out_later(matches: &clap::ArgMatches, command: LaterCommand) -> Result<(), Failure> {
-    let data_dir = matches.get_one::<std::path::PathBuf>("data_dir").cloned().unwrap_or_default();
-    let session = || {
-        let remote = connection::Remote::find(&data_dir)?;
-        Ok::<_, Failure>(Session::new(data_dir.clone()).with(Later::of(matches), remote))
-    };
-    match command {
-        LaterCommand::Watch(WatchOptions { cron: Some(files), yes, change, .. }) => {
-            crontabs::watch(&session()?, files, yes, change)
-        }
-        LaterCommand::Unwatch(UnwatchOptions { cron: Some(files), change, .. }) => {
-            crontabs::unwatch(&session()?, files, change)
-        }
-        LaterCommand::Watch(options) => watch::run(&session()?, options),
-        LaterCommand::Unwatch(options) => watch::end(&session()?, options),
-        LaterCommand::Ignore(options) => ignore::run(&session()?, options),
-        LaterCommand::ListNotifiers(shown) => notifier_list::list(&session()?, shown),
-        LaterCommand::RemoveNotifier(options) => notifier_list::remove(&session()?, options),
-        LaterCommand::Export(options) => export::run(&session()?, &options.folder),
-        LaterCommand::AddPower(options) => power::add(&session()?, options),
-        LaterCommand::Hold(HoldCommand::Hook { stage }) => update_hooks::run(&data_dir, stage),
-        LaterCommand::Hold(HoldCommand::List { here, shown }) => {
-            holds::list(&session()?, here, shown)
-        }
-        LaterCommand::Hold(HoldCommand::Lift { package, key }) => {
-            holds::lift(&session()?, &package, key)
-        }
-        LaterCommand::Hold(HoldCommand::Extend { package, lasts, key }) => {
-            holds::extend(&session()?, &package, lasts, key)
-        }
-        LaterCommand::Changes(options) => changes::run(&data_dir, &options),
-        LaterCommand::Undo(options) => undo::run(&data_dir, &options),
-    }
+    exit_code(session.and_then(|session| carry_out(&session, command, log_format)))
 }
 
 /// Such a command never goes to another host.
 const fn is_about_this_machine(command: &Command) -> bool {
     matches!(
         command,
-        Command::Init(_)
+        Command::Run
+            | Command::Up(_)
+            | Command::Demo(_)
+            | Command::Init(_)
             | Command::Join(_)
             | Command::Restore(_)
             | Command::Migrate(_)
             | Command::Connect(_)
             | Command::Import { .. }
             | Command::Job { command: JobCommand::Run { .. } }
+            | Command::Changes(_)
+            | Command::Undo(_)
+            | Command::Hold { command: HoldCommand::Hook { .. } }
             | Command::Help { .. }
             | Command::Guard(_)
             | Command::Supervise
             | Command::Launch { .. }
-            | Command::Pause(arguments::PauseOptions { apt: true, .. })
+            | Command::Pause(PauseOptions { apt: true, .. })
     )
 }
 
@@ -245,8 +197,17 @@ fn run_agent(data: &Path, log_format: LogFormat) -> anyhow::Result<()> {
     node_daemon::run(data)
 }
 
-fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
+fn carry_out(session: &Session, command: Command, log_format: LogFormat) -> Result<u8, Failure> {
     match command {
+        Command::Demo(options) => {
+            crate::demo::run(options.hosts.into(), options.keep).map_err(failure)?
+        }
+        Command::Run => run_agent(session.data(), log_format).map_err(failure)?,
+        Command::Up(options) if options.service => setup::up_as_service(session, options)?,
+        Command::Up(options) => {
+            setup::up(session, options)?;
+            run_agent(session.data(), log_format).map_err(failure)?;
+        }
         Command::Init(options) => setup::init(session, options)?,
         Command::Join(options) => setup::join(session, options)?,
         Command::Leave => leave::leave(session)?,
@@ -254,7 +215,7 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
         Command::Restore(options) => backup::restore(session, &options).map_err(failure)?,
         Command::Recover(options) => recover::recover(session, options)?,
         Command::Status(options) => return status::status(session, &options),
-        Command::Doctor { bundle, shown } => return doctor::run(session, bundle.as_deref(), shown),
+        Command::Doctor(options) => return doctor::run(session, &options),
         Command::Upgrade(options) => upgrade::upgrade(session, options).map_err(failure)?,
         Command::Migrate(options) => migrate::migrate(session, options)?,
         Command::Top(key) => top::run(session, key)?,
@@ -282,6 +243,26 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
         },
         Command::Apply(options) => documents::apply(session, options)?,
         Command::Discover(options) => discover::run(session, options)?,
+        Command::Watch(WatchOptions { cron: Some(files), yes, change, .. }) => {
+            crontabs::watch(session, files, yes, change)?
+        }
+        Command::Watch(options) => watch::run(session, options)?,
+        Command::Unwatch(UnwatchOptions { cron: Some(files), change, .. }) => {
+            crontabs::unwatch(session, files, change)?
+        }
+        Command::Unwatch(options) => watch::end(session, options)?,
+        Command::Ignore(options) => ignore::run(session, options)?,
+        Command::Changes(options) => changes::run(session.data(), &options)?,
+        Command::Undo(options) => undo::run(session.data(), &options)?,
+        Command::Power { command: PowerCommand::Add(options) } => power::add(session, options)?,
+        Command::Hold { command } => match command {
+            HoldCommand::List { here, shown } => holds::list(session, here, shown)?,
+            HoldCommand::Lift { package, key } => holds::lift(session, &package, key)?,
+            HoldCommand::Extend { package, lasts, key } => {
+                holds::extend(session, &package, lasts, key)?
+            }
+            HoldCommand::Hook { stage } => update_hooks::run(session.data(), stage)?,
+        },
         Command::Recipe { command } => return recipes::run(command),
         Command::Import { command } => return import::run(session, command),
         Command::Drill(options) => return drill::run(session, options),
@@ -300,6 +281,7 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
             DocumentCommand::Rollback(options) => revisions::rollback(session, options)?,
             DocumentCommand::Upgrade { files } => migrate::upgrade_documents(&files)?,
             DocumentCommand::Validate { files } => documents::validate(session, &files)?,
+            DocumentCommand::Export { folder } => export::run(session, &folder)?,
         },
         Command::Check { command } => match command {
             CheckCommand::List(shown) => checks::list(session, shown)?,
@@ -312,7 +294,7 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
                     output,
                 )?;
             }
-            CheckCommand::Run { name, output } => return checks::run(session, name, output),
+            CheckCommand::Run(options) => return checks::run(session, options),
         },
         Command::Incident { command } => match command {
             IncidentCommand::List(options) => incidents::list(session, options)?,
@@ -335,9 +317,7 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
                 operator_commands::close(session, id, reason, key)?;
             }
         },
-        Command::Stats { by, days, shown } => {
-            stats::show(session, Query::Stats { by, days }, shown)?
-        }
+        Command::Stats(options) => stats::show(session, options)?,
         Command::Audit(options) => audit::run(session, options)?,
         Command::Explain(options) => incidents::why_not(session, options)?,
         Command::Runbook { command } => match command {
@@ -352,9 +332,7 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
         },
         Command::Notifier { command } => notifiers::run(session, command)?,
         Command::Secret { command } => secrets::run(session, command)?,
-        Command::Approve { id, step, reason, key } => {
-            standing_approvals::approve(session, id, step, reason, key)?
-        }
+        Command::Approve(options) => standing_approvals::approve(session, options)?,
         Command::Deny { id, reason, key } => {
             let said = format!("{id} is denied and handed over to a person");
             session.order_and_say(key, Action::Deny { incident: id, reason }, &said)?;
@@ -399,9 +377,7 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
             OperatorCommand::Require(options) => operators::require(session, options)?,
             OperatorCommand::Recover { name, key } => operator_keys::recover(session, &name, key)?,
             OperatorCommand::List(shown) => operators::list(session, shown)?,
-            OperatorCommand::Invite { name, url, ttl, key } => {
-                browsers::invite(session, &name, url, ttl, key)?
-            }
+            OperatorCommand::Invite(options) => browsers::invite(session, options)?,
             OperatorCommand::Remove { name, key } => operators::remove(session, &name, key)?,
             OperatorCommand::Rotate { new: None, key, .. } => {
                 operator_keys::rotate_recovery_key(session, key)?
@@ -413,7 +389,7 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
         Command::Connect(options) => connect::connect(session, options)?,
         Command::Certificate { names } => browsers::certificate(session, names)?,
         Command::Pause(options) => pause::pause(session, options)?,
-        Command::Unpause => pause::unpause(session)?,
+        Command::Unpause(options) => pause::unpause(session, options)?,
         Command::Freeze { reason, key } => operator_commands::freeze(session, reason, key)?,
         Command::Unfreeze { key } => operator_commands::unfreeze(session, key)?,
         Command::Debug { command } => match command {
@@ -448,9 +424,6 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
         Command::Supervise => step_processes::supervise()?,
         Command::Launch { restrictions, command } => {
             launcher::launch(&restrictions, &command).map_err(failure)?;
-        }
-        Command::Run | Command::Up(_) | Command::Demo(_) => {
-            unreachable!("carried out by the caller")
         }
     }
     Ok(0)

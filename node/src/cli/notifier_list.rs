@@ -1,7 +1,7 @@
 //! `hearten notifier list` and `hearten notifier remove`.
 
 use super::{
-    arguments::{common::Shown, later_commands::RemoveNotifierOptions},
+    arguments::{RemoveNotifierOptions, common::Shown},
     documents,
     format::{
         self,

@@ -4,7 +4,7 @@ use super::{
     arguments::{AddNotifierOptions, NotifierCommand},
     documents,
     format::{self, table},
-    prompt, secrets,
+    notifier_list, prompt, secrets,
     session::Session,
 };
 use node_api::{
@@ -78,6 +78,8 @@ pub(super) fn run(session: &Session, command: NotifierCommand) -> Result<(), Fai
         NotifierCommand::Test { name, output } => {
             session.show(Request::TestNotifier { name }, output, answer).map(drop)
         }
+        NotifierCommand::List(shown) => notifier_list::list(session, shown),
+        NotifierCommand::Remove(options) => notifier_list::remove(session, options),
     }
 }
 

@@ -1,7 +1,7 @@
 //! Commands that give orders to the mesh. The orders are signed here with the operator's key.
 
 use super::{
-    arguments::{TokenOptions, later::LaterApproveOptions},
+    arguments::{ApprovalOptions, TokenOptions},
     format::{self, table},
     session::Session,
     voters,
@@ -244,15 +244,10 @@ fn is_tried_again(row: &IncidentRow) -> bool {
         && row.state != IncidentState::HandedOver.as_str()
 }
 
-pub(super) fn approve(
-    session: &Session,
-    id: IncidentId,
-    expected: Option<String>,
-    reason: Option<String>,
-    key: KeyOption,
-) -> Result<(), Failure> {
+pub(super) fn approve(session: &Session, options: ApprovalOptions) -> Result<(), Failure> {
+    let id = options.incident();
+    let ApprovalOptions { step: expected, reason, key, change: given, .. } = options;
     let mut row: IncidentRow = session.ask_for(Query::Incident { id })?;
-    let given = session.later.options::<LaterApproveOptions>().change;
     // Only an approval that names its change may wait, because it can't fit another question.
     if given.is_some() && is_tried_again(&row) {
         format::message(&format!("{id} tries the start again; waiting for its result"));

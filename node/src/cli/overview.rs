@@ -63,11 +63,12 @@ fn group(root: &Command, task: &str, names: impl Iterator<Item = &'static str>) 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::arguments::later_commands;
+    use crate::cli::arguments::Cli;
+    use clap::CommandFactory;
 
     #[test]
     fn overview_names_each_command_once_and_fits_on_a_small_screen() {
-        let root = later_commands::root();
+        let root = Cli::command();
         let visible = root.get_subcommands().filter(|command| !command.is_hide_set());
         let mut commands: Vec<&str> = visible.map(Command::get_name).collect();
         let mut listed: Vec<&str> =
@@ -80,7 +81,7 @@ mod tests {
 
     #[test]
     fn help_describes_the_commands_under_their_tasks() {
-        let help = with_grouped_help(later_commands::root()).render_long_help().to_string();
+        let help = with_grouped_help(Cli::command()).render_long_help().to_string();
         let words = help.split_whitespace().collect::<Vec<_>>().join(" ");
         for part in [
             "Every day: status",

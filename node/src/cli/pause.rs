@@ -1,10 +1,7 @@
 //! `hearten pause` and `hearten unpause`: hold the repairs of a host. On the host itself, root needs no key.
 
 use super::{
-    arguments::{
-        PauseOptions, REASON_OF_ROOT,
-        later::{LaterPauseOptions, LaterUnpauseOptions, OtherHost},
-    },
+    arguments::{PauseOptions, REASON_OF_ROOT, UnpauseOptions, common::OtherHost},
     format,
     session::{Session, needs_host},
 };
@@ -27,14 +24,13 @@ use protocol::{
 use std::{io::IsTerminal, time::Duration};
 
 pub(super) fn pause(session: &Session, options: PauseOptions) -> Result<(), Failure> {
-    let PauseOptions { lasts, reason, apt } = options;
-    if order(session, lasts, &reason)? {
+    let PauseOptions { lasts, reason, apt, quiet: is_quiet, other } = options;
+    if order(session, other, lasts, &reason)? {
         return Ok(());
     }
     let source = if apt { PauseSource::Apt } else { PauseSource::Manual };
     // A step can run this command, for example through apt. It must not hold its own incident.
     let except = std::env::var("HEARTEN_INCIDENT").ok().and_then(|id| IncidentId::parse(&id).ok());
-    let is_quiet = session.later.options::<LaterPauseOptions>().quiet;
     let was_quiet = !apt && !is_quiet && local_pause::holds_messages(session.data());
     let (now, note) = send(session, Pause { source, lasts, reason, except }, is_quiet, false)?;
     let held = if is_quiet { "repairs and messages" } else { "repairs" };
@@ -62,8 +58,13 @@ fn other_pause(Pause { lasts, reason, .. }: &Pause) -> String {
 }
 
 /// Returns `false` if the command is about this host.
-fn order(session: &Session, lasts: Duration, reason: &str) -> Result<bool, Failure> {
-    let OtherHost { host, key } = session.later.options();
+fn order(
+    session: &Session,
+    other: OtherHost,
+    lasts: Duration,
+    reason: &str,
+) -> Result<bool, Failure> {
+    let OtherHost { host, key } = other;
     let Some(host) = host else {
         return if session.is_remote() { Err(needs_host()) } else { Ok(false) };
     };
@@ -82,14 +83,14 @@ fn order(session: &Session, lasts: Duration, reason: &str) -> Result<bool, Failu
     session.order_and_say(key, action, &done).map(|()| true)
 }
 
-pub(super) fn unpause(session: &Session) -> Result<(), Failure> {
-    if order(session, Duration::ZERO, "")? {
+pub(super) fn unpause(session: &Session, options: UnpauseOptions) -> Result<(), Failure> {
+    if order(session, options.other, Duration::ZERO, "")? {
         return Ok(());
     }
     let end = |source| {
         let reason = "the pause was ended".to_owned();
         let pause = Pause { source, lasts: Duration::ZERO, reason, except: None };
-        send(session, pause, false, session.later.options::<LaterUnpauseOptions>().all)
+        send(session, pause, false, options.all)
     };
     end(PauseSource::Apt)?;
     let (other, note) = end(PauseSource::Manual)?;

@@ -1,7 +1,7 @@
 //! Parses each `hearten` command in the texts of the product, with its placeholders filled.
 
-use super::arguments::later_commands;
-use clap::Command;
+use super::arguments::Cli;
+use clap::{Command, CommandFactory};
 use regex::Regex;
 use std::{
     fs,
@@ -64,8 +64,7 @@ fn every_printed_command_is_accepted() {
     let [token, command, placeholder, tests] =
         [TOKEN, COMMAND, PLACEHOLDER, r"#\[cfg\(test\)\]\n(?:pub\S* )?mod \w+ \{"]
             .map(|pattern| Regex::new(pattern).unwrap());
-    let (root, project) =
-        (later_commands::root(), Path::new(env!("CARGO_MANIFEST_DIR")).join(".."));
+    let (root, project) = (Cli::command(), Path::new(env!("CARGO_MANIFEST_DIR")).join(".."));
     let (mut count, mut wrong) = (0, Vec::new());
     let folders = ["node", "protocol", "consensus", "simulator"];
     for path in folders.iter().flat_map(|folder| sources(&project.join(folder))) {
@@ -93,7 +92,7 @@ fn every_printed_command_is_accepted() {
 
 #[test]
 fn unknown_or_incomplete_command_is_a_mistake() {
-    let root = later_commands::root();
+    let root = Cli::command();
     for line in ["incident shut", "incident close 1", "status --nonsense"] {
         assert!(mistake(&root, line).is_some(), "{line}");
     }

@@ -106,8 +106,8 @@ fn add(text: &mut String, line: std::fmt::Arguments<'_>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::arguments::later_commands;
-    use clap::Command;
+    use crate::cli::arguments::Cli;
+    use clap::{Command, CommandFactory};
     use protocol::document::parse::ALL_TABLES;
     use std::collections::BTreeMap;
 
@@ -205,7 +205,7 @@ mod tests {
     }
 
     fn built() -> Command {
-        let mut command = later_commands::root();
+        let mut command = Cli::command();
         command.build();
         command
     }

@@ -7,12 +7,9 @@ use super::{
         table::{self, cells},
     },
     proposal_text,
+    rehearsal::{self, Rehearsed},
     session::{self, Operator, Session},
     valid_documents,
-};
-use super::{
-    arguments::later::LaterReviewOptions,
-    rehearsal::{self, Rehearsed},
 };
 use node_api::{
     Exit, Failure, Query,
@@ -89,8 +86,7 @@ pub(super) fn review(session: &Session, options: ReviewOptions) -> Result<(), Fa
     }
     let change = proposal_text::describe(session, &mesh, &proposal)?;
     let rehearsal = if let Proposal::Documents(signed) = &proposal {
-        let LaterReviewOptions { rehearse } = session.later.options();
-        let rehearsed = rehearsal::rehearse(session, &signed.bundle.sources, rehearse);
+        let rehearsed = rehearsal::rehearse(session, &signed.bundle.sources, options.rehearse);
         // The review itself doesn't depend on it.
         rehearsed
             .inspect_err(|failure| format::message(&format!("warning: no rehearsal: {failure}")))

@@ -4,7 +4,7 @@
 //! that passed before. If this command ends early, no further host starts.
 
 use super::{
-    arguments::{RunOptions, later::LaterRunOptions},
+    arguments::{RollingOptions, RunOptions},
     checks::signed_request,
     follow::{ASK_EVERY, has_ended, is_resolved, look},
     format::{
@@ -71,7 +71,7 @@ struct Run<'a> {
     operator: Operator,
     runbook: Runbook,
     reason: String,
-    options: LaterRunOptions,
+    options: RollingOptions,
     hosts: usize,
 }
 
@@ -96,12 +96,8 @@ fn batches(mut hosts: Vec<PeerRow>, at_once: usize, own: Option<PeerId>) -> Vec<
 }
 
 /// Returns exit code 7 unless the runbook has ended well on all hosts.
-pub(super) fn run(
-    session: &Session,
-    run: RunOptions,
-    options: LaterRunOptions,
-) -> Result<u8, Failure> {
-    let RunOptions { name, reason, dry_run, key, shown, .. } = run;
+pub(super) fn run(session: &Session, options: RunOptions) -> Result<u8, Failure> {
+    let RunOptions { name, reason, dry_run, key, shown, rolling: options, .. } = options;
     let operator = (!dry_run).then(|| session.operator(key)).transpose()?;
     let key = DocumentKey { kind: DocumentKind::Runbook, name: name.clone() };
     let Document::Runbook(runbook) = host_choice::document(session, key.clone())?.document else {

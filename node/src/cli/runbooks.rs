@@ -1,7 +1,7 @@
 //! Commands that list and start runbooks and maintenance.
 
 use super::{
-    arguments::{MaintenanceOptions, RunOptions, common::Shown, later::LaterRunOptions},
+    arguments::{MaintenanceOptions, RunOptions, common::Shown},
     format::{
         self,
         table::{self, cells},
@@ -33,16 +33,16 @@ pub(super) fn list_maintenance(session: &Session, shown: Shown) -> Result<(), Fa
 
 /// `hearten runbook run` and `hearten incident open`
 pub(super) fn run(session: &Session, options: RunOptions) -> Result<u8, Failure> {
-    let later: LaterRunOptions = session.later.options();
-    if later.hosts.is_given() {
-        super::rolling_run::run(session, options, later)
+    if options.rolling.hosts.is_given() {
+        super::rolling_run::run(session, options)
     } else {
         run_on_one(session, options).map(|()| 0)
     }
 }
 
 fn run_on_one(session: &Session, options: RunOptions) -> Result<(), Failure> {
-    let RunOptions { name: runbook, host: peer, reason, dry_run, key, shown } = options;
+    let RunOptions { name: runbook, host, reason, dry_run, key, shown, .. } = options;
+    let peer = host.expect("clap requires --host, --where or --all");
     if dry_run {
         return session.show(Query::Plan { runbook, peer }, shown, plan).map(drop);
     }

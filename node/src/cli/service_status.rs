@@ -1,7 +1,7 @@
 //! `hearten status SERVICE`: the page of a service in the terminal.
 
 use super::{
-    arguments::{common::Shown, later::LaterStatusOptions},
+    arguments::{ServicePageOptions, common::Shown},
     check_history::{Columns, EIGHTHS},
     format::{self, Color, Text, age, table},
     risks,
@@ -35,7 +35,7 @@ const EVENTS_MAX: usize = 5;
 pub(super) fn show(
     session: &Session,
     name: &str,
-    options: &LaterStatusOptions,
+    options: &ServicePageOptions,
     shown: Shown,
 ) -> Result<(), Failure> {
     if session.is_remote() {
@@ -64,7 +64,7 @@ pub(super) fn show(
 fn logs(
     session: &Session,
     view: &ServiceView,
-    options: &LaterStatusOptions,
+    options: &ServicePageOptions,
 ) -> Result<Vec<LogEnd>, Failure> {
     let service = view.row.name.clone();
     if view.row.is_site {

@@ -1,7 +1,7 @@
 //! The context of a command: the data directory, the agent and the operator's key.
 
 use super::{
-    arguments::{ChangeOptions, later::Later},
+    arguments::ChangeOptions,
     connection::Remote,
     format::{
         self,
@@ -42,7 +42,8 @@ pub(super) struct Session {
     data: PathBuf,
     /// A command opens its key once, so it asks for the passphrase once.
     key: OnceLock<Arc<OperatorKey>>,
-    pub(super) later: Later,
+    /// The key that the operator has named. It opens the connection to a remote mesh.
+    named_key: Option<PathBuf>,
     /// Set on a machine outside the mesh.
     remote: Option<Arc<Remote>>,
 }
@@ -119,11 +120,13 @@ impl Operator {
 impl Session {
     /// Talks to the agent of this host.
     pub(super) fn new(data: PathBuf) -> Self {
-        Self { data, key: OnceLock::new(), later: Later::default(), remote: None }
+        Self { data, key: OnceLock::new(), named_key: None, remote: None }
     }
 
-    pub(super) fn with(self, later: Later, remote: Option<Remote>) -> Self {
-        Self { later, remote: remote.map(Arc::new), ..self }
+    /// Talks to a remote mesh if this machine has a connection to one, and otherwise to its own agent.
+    pub(super) fn find(data: PathBuf, named_key: Option<PathBuf>) -> Result<Self, Failure> {
+        let remote = Remote::find(&data)?.map(Arc::new);
+        Ok(Self { named_key, remote, ..Self::new(data) })
     }
 
     pub(super) const fn is_remote(&self) -> bool {
@@ -160,7 +163,7 @@ impl Session {
 
     pub(super) fn ask(&self, request: impl Into<Request>) -> Result<Value, Failure> {
         match &self.remote {
-            Some(remote) => remote.call(&request.into(), || self.open_key(self.later.key())),
+            Some(remote) => remote.call(&request.into(), || self.open_key(self.named_key.clone())),
             None => client::call(&self.data, &request.into()),
         }
     }

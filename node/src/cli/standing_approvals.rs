@@ -1,11 +1,7 @@
 //! The flags of `hearten approve` for standing approvals. They edit `approve_always` in the document of a host.
 
 use super::{
-    arguments::{
-        ChangeOptions,
-        common::{KeyOption, Shown},
-        later::LaterApproveOptions,
-    },
+    arguments::{ApproveOptions, ChangeOptions, StandingApprovalOptions, common::Shown},
     documents,
     format::{
         self,
@@ -52,16 +48,10 @@ struct Next {
     standing_approval: Option<ApprovalSubject>,
 }
 
-pub(super) fn approve(
-    session: &Session,
-    id: IncidentId,
-    step: Option<String>,
-    reason: Option<String>,
-    key: KeyOption,
-) -> Result<(), Failure> {
-    let options = session.later.options::<LaterApproveOptions>();
+pub(super) fn approve(session: &Session, options: ApproveOptions) -> Result<(), Failure> {
+    let ApproveOptions { approval, standing: options, shown } = options;
     if options.list {
-        return list(session, options.shown);
+        return list(session, shown);
     } else if !options.always && !options.withdraw {
         if options.service.is_some() || options.propose {
             return Err(Failure::new(
@@ -69,7 +59,7 @@ pub(super) fn approve(
                 "--service and --propose need --always or --withdraw",
             ));
         }
-        return operator_commands::approve(session, id, step, reason, key);
+        return operator_commands::approve(session, approval);
     }
     let status: Status = session.ask_for(Query::Status)?;
     if status.full.mesh.format < since::HEALING.0 {
@@ -78,20 +68,20 @@ pub(super) fn approve(
             "older agents know no standing approvals: upgrade all hosts first",
         ));
     }
-    let message = reason.clone().unwrap_or_default();
+    let message = approval.reason.clone().unwrap_or_default();
     let change = ChangeOptions {
         propose: options.propose,
         message,
-        key: key.clone(),
-        shown: options.shown,
+        key: approval.key.clone(),
+        shown,
         dry_run: false,
     };
     let operator = documents::author(session, &change)?;
     let (host, subject) = match &options.service {
         Some(name) => named_subject(session, &status, name, &options)?,
         None => {
-            let found = subject_of(session, id)?;
-            operator_commands::approve(session, id, step, reason, key)?;
+            let found = subject_of(session, approval.incident())?;
+            operator_commands::approve(session, approval)?;
             found
         }
     };
@@ -125,7 +115,7 @@ fn named_subject(
     session: &Session,
     status: &Status,
     typed: &str,
-    options: &LaterApproveOptions,
+    options: &StandingApprovalOptions,
 ) -> Result<(String, ApprovalSubject), Failure> {
     if options.host.is_none() && session.is_remote() {
         return Err(needs_host());
@@ -157,7 +147,7 @@ fn named_subject(
 fn edit(
     host: &mut Table,
     subject: &ApprovalSubject,
-    options: &LaterApproveOptions,
+    options: &StandingApprovalOptions,
     now: Timestamp,
 ) -> Result<(), Failure> {
     let written = host.remove(KEY).map_or(Ok(Array::new().into()), Item::into_value);
@@ -236,7 +226,8 @@ mod tests {
             change: None,
         };
         for (withdraw, count) in [(false, 1), (true, 0)] {
-            let options = LaterApproveOptions { withdraw, ..LaterApproveOptions::default() };
+            let options =
+                StandingApprovalOptions { withdraw, ..StandingApprovalOptions::default() };
             edit(&mut host, &subject, &options, Timestamp::default()).unwrap();
             let text = host.to_string();
             assert_eq!(text.matches("shop").count(), count, "{text}");

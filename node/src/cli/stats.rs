@@ -1,7 +1,7 @@
 //! `hearten stats`: the figures of the incidents, or the weekly letter.
 
 use super::{
-    arguments::{common::Shown, later::LaterStatsOptions},
+    arguments::StatsOptions,
     format::{
         self,
         table::{self, cells},
@@ -17,11 +17,12 @@ use node_api::{
 };
 use serde_json::json;
 
-pub(super) fn show(session: &Session, query: Query, shown: Shown) -> Result<(), Failure> {
-    let mut answer = session.ask(query)?;
+pub(super) fn show(session: &Session, options: StatsOptions) -> Result<(), Failure> {
+    let StatsOptions { by, days, shown, .. } = options;
+    let mut answer = session.ask(Query::Stats { by, days })?;
     // The figures stay those of `/v1/stats`.
     let letter = answer.as_object_mut().and_then(|fields| fields.remove("letter"));
-    if !session.later.options::<LaterStatsOptions>().letter {
+    if !options.letter {
         let all: Vec<StatsRow> = rows(&answer)?;
         let all = all.iter().map(|row| cells!(row: name, count, helped, notified, mean, last));
         return format::show(shown, &answer, || table::of(all, "no incidents in this time"));

@@ -1,7 +1,7 @@
 //! `hearten status`: shows a headline, the services and the hosts, or one line for a monitoring system.
 
 use super::{
-    arguments::{StatusOptions, later::LaterStatusOptions},
+    arguments::{DeployOptions, StatusOptions},
     format::{
         self, Color,
         table::{self, cells},
@@ -32,16 +32,10 @@ pub(super) fn status(session: &Session, options: &StatusOptions) -> Result<u8, F
     if options.check {
         return check(session);
     }
-    let later: LaterStatusOptions = session.later.options();
-    if let Some(lasts) = later.wait {
-        return super::settling::wait(
-            session,
-            (lasts, later.timeout),
-            &later.except,
-            options.shown,
-        );
-    } else if let Some(name) = &later.service {
-        super::service_status::show(session, name, &later, options.shown)?;
+    if let DeployOptions { wait: Some(lasts), timeout, except } = &options.deploy {
+        return super::settling::wait(session, (*lasts, *timeout), except, options.shown);
+    } else if let Some(name) = &options.service {
+        super::service_status::show(session, name, &options.page, options.shown)?;
         return Ok(Exit::Done.code());
     }
     let answer = session.ask(Query::Status)?;

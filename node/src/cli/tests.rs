@@ -2,11 +2,10 @@
 //! commands sign.
 
 use super::{
-    arguments::{ApplyOptions, ChangeOptions, Cli, Command},
+    arguments::{ApplyOptions, Cli, Command, StatusOptions},
     carry_out, documents,
     session::Session,
 };
-use crate::cli::arguments::common::Shown;
 use async_trait::async_trait;
 use clap::Parser;
 use node_api::{
@@ -14,6 +13,7 @@ use node_api::{
     server::{Listener, Service},
     views::{effect, history, test_fixtures::Sample},
 };
+use node_daemon::logging::LogFormat;
 use node_net::identity::PeerKey;
 use node_setup::data_dir;
 use parking_lot::Mutex;
@@ -77,8 +77,8 @@ impl Host {
             .chain(line.split_whitespace())
             .map(str::to_owned)
             .collect();
-        let Cli { data_dir, command, .. } = Cli::try_parse_from(words).unwrap();
-        let work = move || match carry_out(&Session::new(data_dir), command) {
+        let Cli { data_dir, log_format, command } = Cli::try_parse_from(words).unwrap();
+        let work = move || match carry_out(&Session::new(data_dir), command, log_format) {
             Ok(code) => code,
             Err(failure) => failure.exit_code.code(),
         };
@@ -151,12 +151,8 @@ async fn changes_without_a_trusted_operator_key_are_refused() {
     std::fs::remove_file(data_dir::operator_key_path(host.data())).unwrap();
     assert_eq!(host.run("freeze --reason storm").await, 4, "no key");
     assert!(host.with(|sample| sample.agent.ledger().frozen().is_none()));
-    let options = ApplyOptions {
-        files: vec![host.data().join("none.toml")],
-        prune: false,
-        canary: Vec::new(),
-        change: ChangeOptions::default(),
-    };
+    let options =
+        ApplyOptions { files: vec![host.data().join("none.toml")], ..ApplyOptions::default() };
     let session = Session::new(host.data().to_owned());
     let missing = documents::apply(&session, options).unwrap_err();
     assert_eq!(missing.exit_code, Exit::NotFound);
@@ -240,8 +236,8 @@ fn status_without_an_agent_exits_with_6_and_status_check_with_3() {
     let folder = tempfile::tempdir().unwrap();
     let session = Session::new(folder.path().to_owned());
     let status = |check: bool| {
-        let options = super::arguments::StatusOptions { check, shown: Shown::default() };
-        carry_out(&session, Command::Status(options))
+        let options = StatusOptions { check, ..StatusOptions::default() };
+        carry_out(&session, Command::Status(options), LogFormat::Text)
     };
     assert_eq!(status(false).unwrap_err().exit_code, Exit::Unavailable);
     assert_eq!(status(true), Ok(3));

@@ -1,7 +1,7 @@
 //! `hearten undo`: shows the way back for a service or a path on this host, and takes it.
 
 use super::{
-    arguments::{common::Format, later_commands::UndoOptions},
+    arguments::{UndoOptions, common::Format},
     format::{self, age, table},
     prompt,
 };

@@ -1,7 +1,7 @@
 //! `hearten watch`: adds a service, its health address or a site. `hearten unwatch` removes them.
 
 use super::{
-    arguments::later_commands::{UnwatchOptions, WatchOptions},
+    arguments::{UnwatchOptions, WatchOptions},
     discover, documents, format,
     session::Session,
 };

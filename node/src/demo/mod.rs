@@ -11,7 +11,7 @@ mod cluster;
 mod documents;
 mod narrator;
 mod script;
-pub mod service;
+pub(crate) mod service;
 
 use anyhow::{Context, anyhow};
 use cluster::Stage;
@@ -21,7 +21,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// Runs the demo with `peers` agents. With `keep`, the agents run until Ctrl-C, and their data and
 /// logs remain. All processes of the demo end with it.
-pub fn run(peers: usize, keep: bool) -> anyhow::Result<()> {
+pub(crate) fn run(peers: usize, keep: bool) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let ended = runtime.block_on(show(peers, keep));
     // The script may still be waiting for something that never happens.

@@ -8,7 +8,7 @@ use std::{
 };
 
 /// Serves requests until it is killed. Writes its process id to `pid_file`.
-pub fn serve(address: SocketAddr, pid_file: &Path) -> anyhow::Result<()> {
+pub(crate) fn serve(address: SocketAddr, pid_file: &Path) -> anyhow::Result<()> {
     let listener = TcpListener::bind(address).with_context(|| format!("listening on {address}"))?;
     std::fs::write(pid_file, std::process::id().to_string()).context("writing the pid file")?;
     for stream in listener.incoming() {

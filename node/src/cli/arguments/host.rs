@@ -9,19 +9,19 @@ use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
 /// Options of `hearten up`, `hearten init` and `hearten join`.
 #[derive(Debug, Clone, Args)]
-pub struct HostArguments {
+pub(crate) struct HostArguments {
     /// The name of this host. It must be unique in the mesh. Default: the host name.
     #[arg(long, env = "HEARTEN_NAME", value_parser = parse_name)]
-    pub name: Option<Name>,
+    pub(crate) name: Option<Name>,
     /// The UDP address to listen on. The default covers IPv4 and IPv6. Port 0 selects a free port.
     #[arg(long, env = "HEARTEN_LISTEN", value_name = "IP:PORT", default_value_t = EVERYWHERE)]
-    pub listen: SocketAddr,
+    pub(crate) listen: SocketAddr,
     /// The address that other hosts use to reach this one. Detected by default.
     #[arg(long, env = "HEARTEN_ADVERTISE", value_name = "IP[:PORT]", value_parser = node_setup::address::parse_advertised)]
-    pub advertise: Option<SocketAddr>,
+    pub(crate) advertise: Option<SocketAddr>,
     /// The address of the HTTP server, or "off".
     #[arg(long, env = "HEARTEN_HTTP", value_name = "IP:PORT|off", default_value_t)]
-    pub http: Http,
+    pub(crate) http: Http,
     /// A label of this host. Can be repeated. The label "zone" names its failure domain.
     #[arg(
         long = "label",
@@ -30,101 +30,94 @@ pub struct HostArguments {
         value_delimiter = ',',
         value_parser = parse_one_label
     )]
-    pub labels: Vec<(String, String)>,
+    pub(crate) labels: Vec<(String, String)>,
     /// This host may be shut down for good at any time, so no one is notified of that. Sets the
     /// label "ephemeral".
     #[arg(long)]
-    pub ephemeral: bool,
+    pub(crate) ephemeral: bool,
 }
 
 #[derive(Debug, Clone, Args)]
-pub struct NewMesh {
+pub(crate) struct NewMesh {
     /// The name of a new mesh.
     #[arg(long, env = "HEARTEN_MESH", default_value = "mesh", value_parser = parse_name)]
-    pub mesh: Name,
+    pub(crate) mesh: Name,
     /// Your name as the first operator of a new mesh.
     #[arg(long, env = "SUDO_USER", hide_env_values = true, default_value = "admin")]
-    pub operator: String,
+    pub(crate) operator: String,
     #[command(flatten)]
-    pub key: KeyOption,
+    pub(crate) key: KeyOption,
 }
 
 #[derive(Debug, Clone, Args)]
-pub struct InitOptions {
+pub(crate) struct InitOptions {
     #[command(flatten)]
-    pub host: HostArguments,
+    pub(crate) host: HostArguments,
     #[command(flatten)]
-    pub mesh: NewMesh,
+    pub(crate) mesh: NewMesh,
 }
 
 /// Where the join token is.
 #[derive(Debug, Clone, Args)]
-pub struct TokenArguments {
+pub(crate) struct TokenArguments {
     /// The token, or "-" to read it from standard input.
     #[arg(env = "HEARTEN_TOKEN", hide_env_values = true)]
-    pub token: Option<String>,
+    pub(crate) token: Option<String>,
     /// A file that contains the token.
     #[arg(long, value_name = "FILE", conflicts_with = "token")]
-    pub token_file: Option<PathBuf>,
+    pub(crate) token_file: Option<PathBuf>,
     /// The address of any host in the mesh. Can be repeated. Default: the addresses in the token.
     #[arg(long = "via", value_name = "HOST:PORT")]
-    pub via: Vec<String>,
+    pub(crate) via: Vec<String>,
 }
 
 #[derive(Debug, Clone, Args)]
-pub struct JoinOptions {
+pub(crate) struct JoinOptions {
     #[command(flatten)]
-    pub token: TokenArguments,
+    pub(crate) token: TokenArguments,
     #[command(flatten)]
-    pub host: HostArguments,
+    pub(crate) host: HostArguments,
 }
 
 #[derive(Debug, Clone, Args)]
-pub struct UpOptions {
+pub(crate) struct UpOptions {
     #[command(flatten)]
-    pub token: TokenArguments,
+    pub(crate) token: TokenArguments,
     #[command(flatten)]
-    pub host: HostArguments,
+    pub(crate) host: HostArguments,
     #[command(flatten)]
-    pub mesh: NewMesh,
+    pub(crate) mesh: NewMesh,
+    /// Install the agent as a service of systemd, start it, and return.
+    #[arg(long, display_order = 0)]
+    pub(crate) service: bool,
 }
 
 #[derive(Debug, Subcommand)]
-pub enum TokenCommand {
+pub(crate) enum TokenCommand {
     /// Create a token that lets hosts join. Only the token is printed.
     Create(TokenOptions),
 }
 
 #[derive(Debug, Clone, Args)]
-pub struct TokenOptions {
+pub(crate) struct TokenOptions {
     /// How long the token is valid.
     #[arg(long, default_value = "1h", value_name = "DURATION", value_parser = parse_some_time)]
-    pub ttl: Duration,
+    pub(crate) ttl: Duration,
     /// How many hosts can join with it.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
-    pub uses: u32,
+    pub(crate) uses: u32,
     /// Only accept a host with this name.
     #[arg(long, value_parser = parse_name)]
-    pub name: Option<Name>,
+    pub(crate) name: Option<Name>,
     /// Hosts that join with this token never vote. By default, they do until three hosts may vote.
     #[arg(long)]
-    pub member: bool,
+    pub(crate) member: bool,
     #[command(flatten)]
-    pub key: KeyOption,
-}
-
-#[derive(Debug, Clone, Args)]
-pub struct StatusOptions {
-    /// Answer like a monitoring plugin: one line, and exit code 0 (ok), 1 (warning), 2 (critical)
-    /// or 3 (unknown).
-    #[arg(long)]
-    pub check: bool,
-    #[command(flatten)]
-    pub shown: Shown,
+    pub(crate) key: KeyOption,
 }
 
 #[derive(Debug, Subcommand)]
-pub enum HostCommand {
+pub(crate) enum HostCommand {
     /// List all hosts.
     List(Shown),
     /// Show one host: its properties, its checks, and why it is considered silent.
@@ -180,11 +173,10 @@ pub enum HostCommand {
 }
 
 #[derive(Debug, Clone)]
-#[non_exhaustive]
-pub struct LabelChange {
-    pub key: String,
+pub(crate) struct LabelChange {
+    pub(crate) key: String,
     /// `None` removes the label.
-    pub value: Option<String>,
+    pub(crate) value: Option<String>,
 }
 
 impl LabelChange {
@@ -197,7 +189,7 @@ impl LabelChange {
 }
 
 #[derive(Debug, Subcommand)]
-pub enum DebugCommand {
+pub(crate) enum DebugCommand {
     /// Show the members of the Raft group.
     Raft(Shown),
     /// Show the network counters of this agent.
@@ -207,72 +199,57 @@ pub enum DebugCommand {
 }
 
 #[derive(Debug, Clone, Args)]
-pub struct UpgradeOptions {
+pub(crate) struct UpgradeOptions {
     /// The new binary of Hearten.
-    pub binary: PathBuf,
+    pub(crate) binary: PathBuf,
     /// How long each host is watched before the next one is upgraded.
     #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = parse_some_time)]
-    pub watch: Duration,
+    pub(crate) watch: Duration,
     /// How long a new agent may be unhealthy before its host rolls back, and how long a broken check is observed.
     #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = parse_some_time)]
-    pub timeout: Duration,
+    pub(crate) timeout: Duration,
     #[command(flatten)]
-    pub key: KeyOption,
+    pub(crate) key: KeyOption,
 }
 
 #[derive(Debug, Clone, Args)]
-pub struct DemoOptions {
+pub(crate) struct DemoOptions {
     /// The number of agents.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(3..=50))]
-    pub hosts: u16,
+    pub(crate) hosts: u16,
     /// Keep the mesh running until Ctrl-C, and keep its data.
     #[arg(long)]
-    pub keep: bool,
+    pub(crate) keep: bool,
 }
 
 /// Arguments that an agent passes to the watchdog of a command.
 #[derive(Debug, Args)]
-pub struct GuardOptions {
+pub(crate) struct GuardOptions {
     /// The id that marks all processes of the command.
-    pub run: String,
+    pub(crate) run: String,
     /// The time limit, in milliseconds.
-    pub millis: u64,
+    pub(crate) millis: u64,
     /// Also end processes that the command leaves running.
     #[arg(long)]
-    pub leftovers_end: bool,
+    pub(crate) leftovers_end: bool,
 }
 
 #[derive(Debug, Clone, Args)]
-pub struct DemoServiceOptions {
+pub(crate) struct DemoServiceOptions {
     #[arg(long)]
-    pub listen: SocketAddr,
+    pub(crate) listen: SocketAddr,
     #[arg(long)]
-    pub pid_file: PathBuf,
-}
-
-pub(crate) const REASON_OF_ROOT: &str = "root works on this host";
-
-#[derive(Debug, Args)]
-pub struct PauseOptions {
-    /// How long the pause lasts, at most 2h.
-    #[arg(long = "for", value_name = "TIME", default_value = "10m", value_parser = super::values::parse_some_time)]
-    pub lasts: Duration,
-    /// The reason, which is shown in the status and in the audit log.
-    #[arg(long, default_value = REASON_OF_ROOT)]
-    pub reason: String,
-    /// Changes the pause of apt, and leaves a manual one alone.
-    #[arg(long, hide = true)]
-    pub apt: bool,
+    pub(crate) pid_file: PathBuf,
 }
 
 #[derive(Debug, Clone, Args)]
-pub struct MigrateOptions {
+pub(crate) struct MigrateOptions {
     /// The old data directory. The new one is `--data-dir`.
     #[arg(value_name = "OLD_DIR")]
-    pub old: PathBuf,
+    pub(crate) old: PathBuf,
     /// The ticket that the first host has written. Without it, this host is the first one.
     #[arg(long, value_name = "FILE")]
-    pub ticket: Option<PathBuf>,
+    pub(crate) ticket: Option<PathBuf>,
     #[command(flatten)]
-    pub key: KeyOption,
+    pub(crate) key: KeyOption,
 }

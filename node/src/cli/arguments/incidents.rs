@@ -6,11 +6,14 @@ use super::{
 };
 use crate::cli::arguments::common::{KeyOption, Shown};
 use clap::{Args, Subcommand};
-use protocol::types::id::{IncidentId, Name};
+use protocol::{
+    ledger::statistics::{DAYS_MAX, Grouping},
+    types::id::{IncidentId, Name},
+};
 use std::path::PathBuf;
 
 #[derive(Debug, Subcommand)]
-pub enum IncidentCommand {
+pub(crate) enum IncidentCommand {
     /// List incidents, newest first.
     List(IncidentListOptions),
     /// Show one incident, with its attempts and their output.
@@ -63,67 +66,82 @@ pub enum IncidentCommand {
 }
 
 #[derive(Debug, Clone, Args)]
-pub struct IncidentListOptions {
+pub(crate) struct IncidentListOptions {
     /// Only incidents that are not over.
     #[arg(long)]
-    pub open: bool,
+    pub(crate) open: bool,
     /// Only incidents of this host.
     #[arg(long)]
-    pub host: Option<String>,
+    pub(crate) host: Option<String>,
     /// Only incidents opened since this time (RFC 3339), or within this duration (2h).
     #[arg(long, value_name = "TIME|DURATION", value_parser = parse_since)]
-    pub since: Option<Since>,
+    pub(crate) since: Option<Since>,
     #[command(flatten)]
-    pub shown: Shown,
+    pub(crate) shown: Shown,
 }
 
 #[derive(Debug, Clone, Args)]
-pub struct EvidenceOptions {
+pub(crate) struct EvidenceOptions {
     #[arg(value_parser = parse_incident)]
-    pub id: IncidentId,
+    pub(crate) id: IncidentId,
     /// Write it to this file instead.
     #[arg(long, value_name = "FILE")]
-    pub output: Option<PathBuf>,
+    pub(crate) output: Option<PathBuf>,
     /// Get the complete copy of the file that had this path on the affected host.
     #[arg(long, value_name = "PATH", requires = "output", conflicts_with = "json")]
-    pub file: Option<String>,
+    pub(crate) file: Option<String>,
     /// Print JSON, including the hash, the files and the hosts that store a copy.
     #[arg(long)]
-    pub json: bool,
+    pub(crate) json: bool,
     #[command(flatten)]
-    pub key: KeyOption,
+    pub(crate) key: KeyOption,
 }
 
 #[derive(Debug, Clone, Args)]
-pub struct SearchOptions {
+pub(crate) struct SearchOptions {
     /// A regular expression for one line. Start it with (?i) to ignore case.
-    pub pattern: regex::bytes::Regex,
+    pub(crate) pattern: regex::bytes::Regex,
     /// Only incidents of this host.
     #[arg(long)]
-    pub host: Option<String>,
+    pub(crate) host: Option<String>,
     /// Only incidents opened since this time (RFC 3339), or within this duration (2h).
     #[arg(long, value_name = "TIME|DURATION", value_parser = parse_since, default_value = "30d")]
-    pub since: Since,
+    pub(crate) since: Since,
     /// Also download and search the complete files, and not only their beginning and end.
     #[arg(long)]
-    pub files: bool,
+    pub(crate) files: bool,
     /// The most lines to show of each text or file.
     #[arg(long, value_name = "NUMBER", default_value_t = 10)]
-    pub limit: usize,
+    pub(crate) limit: usize,
     #[command(flatten)]
-    pub key: KeyOption,
+    pub(crate) key: KeyOption,
     #[command(flatten)]
-    pub shown: Shown,
+    pub(crate) shown: Shown,
 }
 
 #[derive(Debug, Clone, Args)]
-pub struct ExplainOptions {
+pub(crate) struct ExplainOptions {
     /// The check that did not lead to a repair.
     #[arg(long, value_parser = Name::parse_derived)]
-    pub check: Name,
+    pub(crate) check: Name,
     /// The name or id of the host.
     #[arg(long)]
-    pub host: String,
+    pub(crate) host: String,
     #[command(flatten)]
-    pub shown: Shown,
+    pub(crate) shown: Shown,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct StatsOptions {
+    /// runbook, step, check, plugin, host, zone, label, day, or problem for recurring problems.
+    #[arg(long, default_value = "runbook", value_parser = node_api::views::grouping)]
+    pub(crate) by: Grouping,
+    /// The period, up to 30 days.
+    #[arg(long, default_value_t = DAYS_MAX, value_parser = clap::value_parser!(u32).range(1..=i64::from(DAYS_MAX)))]
+    pub(crate) days: u32,
+    #[command(flatten)]
+    pub(crate) shown: Shown,
+    /// Print the weekly letter, for the last seven days.
+    #[arg(long, conflicts_with_all = ["by", "days"], display_order = 0)]
+    pub(crate) letter: bool,
 }

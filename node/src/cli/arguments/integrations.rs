@@ -7,7 +7,7 @@ use protocol::types::{alert::AlertId, id::Name};
 use std::time::Duration;
 
 #[derive(Debug, Subcommand)]
-pub enum AlertCommand {
+pub(crate) enum AlertCommand {
     /// List active alerts, and the checks that fail because of them.
     List(Shown),
     /// Raise an alert from this host, for checks that watch alerts.
@@ -20,56 +20,56 @@ pub enum AlertCommand {
 
 /// What identifies an alert that a program on this host raises.
 #[derive(Debug, Clone, Args)]
-pub struct AlertArguments {
+pub(crate) struct AlertArguments {
     /// The name of the alert, which becomes the label alertname.
-    pub name: String,
+    pub(crate) name: String,
     /// The affected host. Default: this host.
     #[arg(long)]
-    pub host: Option<String>,
+    pub(crate) host: Option<String>,
     /// The label severity, such as critical or warning.
     #[arg(long)]
-    pub severity: Option<String>,
+    pub(crate) severity: Option<String>,
     /// Another label. Can be repeated.
     #[arg(long = "label", value_name = "KEY=VALUE", value_parser = parse_one_label)]
-    pub labels: Vec<(String, String)>,
+    pub(crate) labels: Vec<(String, String)>,
     #[command(flatten)]
-    pub shown: Shown,
+    pub(crate) shown: Shown,
 }
 
 #[derive(Debug, Clone, Args)]
-pub struct RaiseOptions {
+pub(crate) struct RaiseOptions {
     #[command(flatten)]
-    pub alert: AlertArguments,
+    pub(crate) alert: AlertArguments,
     /// A short description for people.
     #[arg(long, default_value = "")]
-    pub summary: String,
+    pub(crate) summary: String,
     /// How long the alert stays active if it isn't cleared. Default: the mesh's `alerts_expire_after`.
     #[arg(long = "for", value_name = "DURATION", value_parser = parse_some_time)]
-    pub lasts: Option<Duration>,
+    pub(crate) lasts: Option<Duration>,
 }
 
 #[derive(Debug, Clone, Args)]
-pub struct ClearOptions {
+pub(crate) struct ClearOptions {
     #[command(flatten)]
-    pub alert: AlertArguments,
+    pub(crate) alert: AlertArguments,
 }
 
 #[derive(Debug, Clone, Args)]
-pub struct EndAlertOptions {
+pub(crate) struct EndAlertOptions {
     /// The id shown by `hearten alert list`.
     #[arg(value_name = "ID", value_parser = AlertId::parse)]
-    pub id: AlertId,
+    pub(crate) id: AlertId,
     /// The reason, which is stored in the log.
     #[arg(long, value_name = "TEXT")]
-    pub reason: String,
+    pub(crate) reason: String,
     #[command(flatten)]
-    pub key: KeyOption,
+    pub(crate) key: KeyOption,
     #[command(flatten)]
-    pub shown: Shown,
+    pub(crate) shown: Shown,
 }
 
 #[derive(Debug, Subcommand)]
-pub enum AgentlessCommand {
+pub(crate) enum AgentlessCommand {
     /// List agentless hosts and the operations that wait for them.
     List(Shown),
     /// Print a document for a new agentless host, and the application id for its surgeon. Changes
@@ -78,28 +78,28 @@ pub enum AgentlessCommand {
 }
 
 #[derive(Debug, Clone, Args)]
-pub struct NewAgentlessHostOptions {
+pub(crate) struct NewAgentlessHostOptions {
     /// The name of the host.
     #[arg(value_name = "NAME", value_parser = parse_name)]
-    pub name: Name,
+    pub(crate) name: Name,
     /// A label of the host. Can be repeated.
     #[arg(long, value_name = "KEY=VALUE", value_parser = parse_one_label)]
-    pub label: Vec<(String, String)>,
+    pub(crate) label: Vec<(String, String)>,
     /// The IP address of the host.
     #[arg(long, value_name = "IP")]
-    pub address: Option<std::net::IpAddr>,
+    pub(crate) address: Option<std::net::IpAddr>,
     #[command(flatten)]
-    pub shown: Shown,
+    pub(crate) shown: Shown,
 }
 
 #[derive(Debug, Subcommand)]
-pub enum StreamCommand {
+pub(crate) enum StreamCommand {
     /// List Kafka topics with their offsets, skipped messages and problems.
     List(Shown),
 }
 
 #[derive(Debug, Subcommand)]
-pub enum JobCommand {
+pub(crate) enum JobCommand {
     /// List jobs, their deadlines, and the checks that watch them.
     List(Shown),
     /// Show one job, with its latest check-ins and the address that it calls.

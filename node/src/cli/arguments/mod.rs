@@ -1,63 +1,45 @@
-//! Every command and its options.
+//! Every command and its options, as one tree below [`Cli`].
+//!
+//! The doc comments of variants and fields are the help. The reference lists commands and options as they are declared.
+//! `--help` and the man pages sort them by their display order first, and then by name.
 
+mod approvals;
 mod audit;
+mod changes;
 pub(crate) mod common;
 mod documents;
 mod drill;
+mod holds;
 mod host;
 mod incidents;
 mod integrations;
-pub(crate) mod later;
-pub(crate) mod later_commands;
 mod onboarding;
 mod operators;
+mod pause;
+mod power;
 mod recovery;
 mod secrets;
+mod services;
+mod status;
 mod values;
 
-use crate::cli::arguments::common::KeyOption;
-pub use audit::{AuditCommand, AuditOptions};
-pub use documents::{
-    AddNotifierOptions, ApplyOptions, ChangeOptions, CheckCommand, DocumentCommand,
-    MaintenanceCommand, MaintenanceOptions, NotifierCommand, RollbackOptions, RunOptions,
-    RunbookCommand,
+pub(crate) use {
+    approvals::*, audit::*, changes::*, documents::*, drill::*, holds::*, host::*, incidents::*,
+    integrations::*, onboarding::*, operators::*, pause::*, power::*, recovery::*, secrets::*,
+    services::*, status::*, values::Since,
 };
-pub use drill::{DrillOptions, PromoteOptions};
-pub(crate) use host::REASON_OF_ROOT;
-pub use host::{
-    DebugCommand, DemoOptions, DemoServiceOptions, GuardOptions, HostArguments, HostCommand,
-    InitOptions, JoinOptions, NewMesh, PauseOptions, StatusOptions, TokenArguments, TokenCommand,
-    TokenOptions, UpOptions, UpgradeOptions,
-};
-pub use host::{LabelChange, MigrateOptions};
-pub use incidents::{
-    EvidenceOptions, ExplainOptions, IncidentCommand, IncidentListOptions, SearchOptions,
-};
-pub use integrations::{
-    AgentlessCommand, AlertArguments, AlertCommand, ClearOptions, EndAlertOptions, JobCommand,
-    NewAgentlessHostOptions, RaiseOptions, StreamCommand,
-};
-pub use onboarding::{DiscoverOptions, ImportCommand, ImportOptions, RecipeCommand, RecipeFolder};
-pub use operators::{
-    ConnectOptions, NewOperator, OperatorCommand, ReviewOptions, ThresholdOptions,
-};
-pub use recovery::{BackupOptions, RecoverOptions, RestoreOptions};
-pub use secrets::{SecretCommand, SetSecretOptions};
-pub use values::Since;
 
 use clap::{Parser, Subcommand};
+use common::KeyOption;
 use node_setup::data_dir;
-use protocol::{
-    ledger::statistics::{DAYS_MAX, Grouping},
-    types::id::IncidentId,
-};
+use protocol::types::id::IncidentId;
 use std::path::PathBuf;
 use values::parse_incident;
 
 /// Repairs your hosts while you sleep.
 #[derive(Debug, Parser)]
 #[command(name = "hearten", version, disable_help_subcommand = true, after_help = AFTER_HELP)]
-pub struct Cli {
+pub(crate) struct Cli {
     /// The data directory of this host. It also contains the agent's control socket.
     #[arg(
         long,
@@ -66,7 +48,7 @@ pub struct Cli {
         env = "HEARTEN_DATA_DIR",
         default_value = data_dir::DEFAULT
     )]
-    pub data_dir: PathBuf,
+    pub(crate) data_dir: PathBuf,
     /// The format of the agent's log, for `run` and `up`.
     #[arg(
         long,
@@ -75,9 +57,9 @@ pub struct Cli {
         env = "HEARTEN_LOG_FORMAT",
         default_value = "text"
     )]
-    pub log_format: node_daemon::logging::LogFormat,
+    pub(crate) log_format: node_daemon::logging::LogFormat,
     #[command(subcommand)]
-    pub command: Command,
+    pub(crate) command: Command,
 }
 
 const AFTER_HELP: &str = "\
@@ -86,11 +68,10 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 not found, 4 not allowed, 5 confl
 8 waits for more signatures, 9 the documents differ from the files.";
 
 #[derive(Debug, Subcommand)]
-pub enum Command {
+pub(crate) enum Command {
     /// Run a small mesh on this machine, break things, and show how it heals.
     Demo(DemoOptions),
     /// Start a new mesh, or join one with a token, and run the agent.
-    #[command(args = later::declared::<later::LaterUpOptions>())]
     Up(UpOptions),
     /// Start a new mesh on this host, without running the agent.
     Init(InitOptions),
@@ -116,17 +97,9 @@ pub enum Command {
     /// Convert the data directory of a stopped agent from format 1. The old directory stays unchanged.
     Migrate(MigrateOptions),
     /// Show the state of the mesh and its hosts, or of one service.
-    #[command(args = later::declared::<later::LaterStatusOptions>())]
     Status(StatusOptions),
     /// Find problems with ports, clocks, disks, permissions, versions, certificates and notifiers, and list the risks.
-    #[command(args = later::declared::<later::LaterDoctorOptions>())]
-    Doctor {
-        /// Also write diagnostics without secrets to this file, or to hearten-doctor.json.
-        #[arg(long, value_name = "FILE", num_args = 0..=1, default_missing_value = "hearten-doctor.json")]
-        bundle: Option<PathBuf>,
-        #[command(flatten)]
-        shown: common::Shown,
-    },
+    Doctor(DoctorOptions),
     /// Watch incidents and hosts in the terminal, and approve, close or freeze.
     Top(KeyOption),
     /// List, show, label, rename and remove hosts.
@@ -147,18 +120,11 @@ pub enum Command {
         command: ImportCommand,
     },
     /// Check documents, sign them, and make them the next revision.
-    #[command(args = later::declared::<later::LaterApplyOptions>())]
     Apply(ApplyOptions),
     /// List, read, approve or reject changes that wait for more signatures.
-    #[command(args = later::declared::<later::LaterReviewOptions>())]
     Review(ReviewOptions),
     /// Try faults on a copy of the mesh, and show those that end badly. Exits with 7 if there are any.
     Drill(DrillOptions),
-    /// List, compare, check and restore documents.
-    Document {
-        #[command(subcommand)]
-        command: DocumentCommand,
-    },
     /// Run the [[test]] tables of documents in virtual time. Works without an agent.
     Test(simulator::cli::TestArguments),
     /// Run failure scenarios in virtual time. Works without an agent.
@@ -173,11 +139,6 @@ pub enum Command {
         #[command(subcommand)]
         command: RunbookCommand,
     },
-    /// Add, list, test and remove notifiers.
-    Notifier {
-        #[command(subcommand)]
-        command: NotifierCommand,
-    },
     /// Store passwords and tokens, encrypted for the hosts that need them.
     Secret {
         #[command(subcommand)]
@@ -189,37 +150,14 @@ pub enum Command {
         command: IncidentCommand,
     },
     /// Show how often repairs ran, how often they helped, and how long they took.
-    #[command(args = later::declared::<later::LaterStatsOptions>())]
-    Stats {
-        /// runbook, step, check, plugin, host, zone, label, day, or problem for recurring problems.
-        #[arg(long, default_value = "runbook", value_parser = node_api::views::grouping)]
-        by: Grouping,
-        /// The period, up to 30 days.
-        #[arg(long, default_value_t = DAYS_MAX, value_parser = clap::value_parser!(u32).range(1..=i64::from(DAYS_MAX)))]
-        days: u32,
-        #[command(flatten)]
-        shown: common::Shown,
-    },
+    Stats(StatsOptions),
     /// Show who signed which action, and which connections were rejected.
     #[command(args_conflicts_with_subcommands = true)]
     Audit(AuditOptions),
     /// Explain why a check on a host doesn't lead to a repair.
     Explain(ExplainOptions),
     /// Approve the step that an incident is waiting for.
-    #[command(args = later::declared::<later::LaterApproveOptions>())]
-    Approve {
-        // The released type has no room for a missing id. Its default is never read.
-        #[arg(value_parser = parse_incident, required_unless_present_any = ["service", "list"], default_value = "INC-1", hide_default_value = true)]
-        id: IncidentId,
-        /// Approve only if the waiting step has this name.
-        #[arg(long, value_name = "NAME")]
-        step: Option<String>,
-        /// The reason, which is signed and stored in the audit log.
-        #[arg(long)]
-        reason: Option<String>,
-        #[command(flatten)]
-        key: KeyOption,
-    },
+    Approve(ApproveOptions),
     /// Reject the step that an incident is waiting for, and hand the incident to a person.
     Deny {
         #[arg(value_parser = parse_incident)]
@@ -256,11 +194,9 @@ pub enum Command {
         command: MaintenanceCommand,
     },
     /// Pause the repairs of a host. On the host itself, root needs no key.
-    #[command(args = later::declared::<later::LaterPauseOptions>())]
     Pause(PauseOptions),
     /// End the pause of a host early.
-    #[command(args = later::declared::<later::LaterUnpauseOptions>())]
-    Unpause,
+    Unpause(UnpauseOptions),
     /// Stop all repairs in the mesh. A running step continues until its time limit.
     Freeze {
         /// The reason, which is shown in the status.
@@ -305,6 +241,47 @@ pub enum Command {
     Man {
         #[arg(value_name = "DIR")]
         folder: PathBuf,
+    },
+    /// Watch a service, a site, or the jobs of cron.
+    ///
+    /// A service is watched on every host that runs it, now or later. Several hosts ask a site.
+    Watch(WatchOptions),
+    /// Remove what `hearten watch` has added for a service or a site.
+    ///
+    /// If it has added nothing, this removes your own checks for it, with their runbooks. Recipes stay.
+    Unwatch(UnwatchOptions),
+    /// Leave a service alone on one host: no checks, repairs or messages.
+    Ignore(IgnoreOptions),
+    /// List what has changed on this host, newest first.
+    ///
+    /// It covers /etc, the files of the watched services, the packages, the mounts and the firewall. Passwords are left out.
+    Changes(ChangesOptions),
+    /// Take back a change on this host.
+    ///
+    /// It shows the real difference, and asks. If the service then fails, the present files return. Run it again to take
+    /// back the undo.
+    Undo(UndoOptions),
+    /// Let neighbors power-cycle dead hosts.
+    Power {
+        #[command(subcommand)]
+        command: PowerCommand,
+    },
+    /// List or lift the holds of packages that have broken a host.
+    Hold {
+        #[command(subcommand)]
+        command: HoldCommand,
+    },
+    /// Add, list, test and remove notifiers.
+    #[command(display_order = 28)]
+    Notifier {
+        #[command(subcommand)]
+        command: NotifierCommand,
+    },
+    /// List, compare, check and restore documents.
+    #[command(display_order = 24)]
+    Document {
+        #[command(subcommand)]
+        command: DocumentCommand,
     },
     /// The service that the demo breaks.
     #[command(hide = true)]
@@ -388,6 +365,18 @@ mod tests {
             "hearten explain --check web-alive --host web-1 --json",
             "hearten freeze --reason storm",
             "hearten unfreeze",
+            "hearten approve 42 --change abc --always",
+            "hearten approve --service shop --withdraw",
+            "hearten approve --list --json",
+            "hearten status shop --period week --log",
+            "hearten status --wait 30s --except cron",
+            "hearten pause --host web-1",
+            "hearten unpause --all",
+            "hearten watch --cron",
+            "hearten power add ipmi --host web-1=10.0.0.9",
+            "hearten hold extend nginx --for 1d",
+            "hearten notifier remove ops",
+            "hearten document export out",
             "hearten debug raft",
             "hearten completions bash",
             "hearten man /tmp",
@@ -413,6 +402,11 @@ mod tests {
             "hearten incident close 42",
             "hearten incident list --since yesterday",
             "hearten freeze",
+            "hearten approve",
+            "hearten approve --always",
+            "hearten approve 42 --list",
+            "hearten pause --quiet --host web-1",
+            "hearten power",
             "hearten runbook run reboot",
             "hearten runbook run reboot --host a --where role=web",
             "hearten check run web-alive --host a --all",

@@ -10,33 +10,31 @@ use protocol::types::id::Name;
 use std::path::PathBuf;
 
 #[derive(Debug, Clone, Args)]
-#[non_exhaustive]
-pub struct RecipeFolder {
+pub(crate) struct RecipeFolder {
     /// A folder with your own recipes. Default: /etc/hearten/recipes.
     #[arg(long, value_name = "DIR", env = "HEARTEN_RECIPES")]
-    pub recipes: Option<PathBuf>,
+    pub(crate) recipes: Option<PathBuf>,
 }
 
 #[derive(Debug, Args)]
-#[non_exhaustive]
-pub struct DiscoverOptions {
+pub(crate) struct DiscoverOptions {
     /// Show the changes and sign them, instead of printing the documents.
     #[arg(long)]
-    pub apply: bool,
+    pub(crate) apply: bool,
     /// The runbooks only record what they would do.
     #[arg(long)]
-    pub shadow: bool,
+    pub(crate) shadow: bool,
     /// Also use a recipe that is only used on request, such as `rolling`. Can be repeated.
     #[arg(long, value_name = "RECIPE")]
-    pub with: Vec<String>,
+    pub(crate) with: Vec<String>,
     #[command(flatten)]
-    pub folder: RecipeFolder,
+    pub(crate) folder: RecipeFolder,
     #[command(flatten)]
-    pub change: ChangeOptions,
+    pub(crate) change: ChangeOptions,
 }
 
 #[derive(Debug, Subcommand)]
-pub enum RecipeCommand {
+pub(crate) enum RecipeCommand {
     /// List the recipes.
     List {
         #[command(flatten)]
@@ -60,7 +58,7 @@ pub enum RecipeCommand {
 }
 
 #[derive(Debug, Subcommand)]
-pub enum ImportCommand {
+pub(crate) enum ImportCommand {
     /// Translate a control file of Monit, with its includes.
     Monit(ImportOptions),
     /// Write a check for each job of a crontab, and the lines that report the jobs.
@@ -83,12 +81,11 @@ pub enum ImportCommand {
 }
 
 #[derive(Debug, Args)]
-#[non_exhaustive]
-pub struct ImportOptions {
-    pub file: PathBuf,
+pub(crate) struct ImportOptions {
+    pub(crate) file: PathBuf,
     /// The checks are for the hosts with this label. Can be repeated. Default: all hosts.
     #[arg(long = "where", value_name = "KEY=VALUE", value_parser = parse_one_label)]
-    pub labels: Vec<(String, String)>,
+    pub(crate) labels: Vec<(String, String)>,
     #[command(flatten)]
-    pub shown: Shown,
+    pub(crate) shown: Shown,
 }

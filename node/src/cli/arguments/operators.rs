@@ -2,7 +2,7 @@
 
 use super::{
     common::{KeyOption, Shown},
-    values::{parse_message, parse_one_label},
+    values::{parse_message, parse_one_label, parse_some_time},
 };
 use clap::{Args, Subcommand};
 use node_setup::operator_key::parse_public;
@@ -10,7 +10,7 @@ use protocol::types::{id::Name, operators::Role, time::parse_span};
 use std::{path::PathBuf, time::Duration};
 
 #[derive(Debug, Subcommand)]
-pub enum OperatorCommand {
+pub(crate) enum OperatorCommand {
     /// Print your public key. An admin needs it to add you.
     Key {
         /// Create the key if it doesn't exist.
@@ -36,21 +36,7 @@ pub enum OperatorCommand {
     /// Set how many operators must sign a change.
     Require(ThresholdOptions),
     /// Print a link and a QR code that let one browser take actions, and wait until it is used.
-    #[command(args = super::later::declared::<super::later::LaterInviteOptions>())]
-    Invite {
-        /// The name of the person or the device. An earlier browser with this name is replaced.
-        #[arg(value_parser = Name::parse)]
-        name: Name,
-        /// The address at which the browser reaches a host. Default: `web_url` of the mesh,
-        /// or the HTTP address of this host.
-        #[arg(long)]
-        url: Option<String>,
-        /// How long the link is valid.
-        #[arg(long, default_value = "10m", value_parser = parse_span)]
-        ttl: Duration,
-        #[command(flatten)]
-        key: KeyOption,
-    },
+    Invite(InviteOptions),
     /// Remove an operator or a browser. Their documents stay valid.
     Remove {
         #[arg(value_parser = Name::parse)]
@@ -81,55 +67,78 @@ pub enum OperatorCommand {
 }
 
 #[derive(Debug, Args)]
-pub struct NewOperator {
+pub(crate) struct NewOperator {
     /// The name of the person.
     #[arg(value_parser = Name::parse)]
-    pub name: Name,
+    pub(crate) name: Name,
     /// The output of their `hearten operator key`, their public SSH key, or a file with one of them.
     #[arg(value_parser = parse_key)]
-    pub public_key: [u8; 32],
+    pub(crate) public_key: [u8; 32],
     /// One of viewer, approver, author and admin. Each role includes the ones before it.
     #[arg(long, value_parser = parse_role)]
-    pub role: Role,
+    pub(crate) role: Role,
     /// The role applies only to hosts with this label. Can be repeated for different labels.
     #[arg(long = "where", value_name = "KEY=VALUE", value_parser = parse_one_label)]
-    pub scope: Vec<(String, String)>,
+    pub(crate) scope: Vec<(String, String)>,
     /// Replace the key, the role and the scope of an existing operator.
     #[arg(long)]
-    pub replace: bool,
+    pub(crate) replace: bool,
     #[command(flatten)]
-    pub key: KeyOption,
+    pub(crate) key: KeyOption,
 }
 
 #[derive(Debug, Args)]
-pub struct ThresholdOptions {
+pub(crate) struct InviteOptions {
+    /// The name of the person or the device. An earlier browser with this name is replaced.
+    #[arg(value_parser = Name::parse)]
+    pub(crate) name: Name,
+    /// The address at which the browser reaches a host. Default: `web_url` of the mesh,
+    /// or the HTTP address of this host.
+    #[arg(long)]
+    pub(crate) url: Option<String>,
+    /// How long the link is valid.
+    #[arg(long, default_value = "10m", value_parser = parse_span)]
+    pub(crate) ttl: Duration,
+    #[command(flatten)]
+    pub(crate) key: KeyOption,
+    /// Let this host and the voters serve invited browsers over HTTPS on port 4329, and link notifications to them. With
+    /// --url, only this host does.
+    #[arg(long, display_order = 0)]
+    pub(crate) phone: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ThresholdOptions {
     /// Approvers, to approve a step, run a runbook, close an incident, unfreeze, or change maintenance.
     #[arg(long, value_name = "COUNT", required_unless_present_any = ["documents", "trust"])]
-    pub actions: Option<u32>,
+    pub(crate) actions: Option<u32>,
     /// Authors, to change documents.
     #[arg(long, value_name = "COUNT")]
-    pub documents: Option<u32>,
+    pub(crate) documents: Option<u32>,
     /// Admins, to change operators, voters and hosts.
     #[arg(long, value_name = "COUNT")]
-    pub trust: Option<u32>,
+    pub(crate) trust: Option<u32>,
     #[command(flatten)]
-    pub key: KeyOption,
+    pub(crate) key: KeyOption,
 }
 
 #[derive(Debug, Args)]
-pub struct ReviewOptions {
+pub(crate) struct ReviewOptions {
     /// The proposal to show. Default: list all.
-    pub id: Option<String>,
+    pub(crate) id: Option<String>,
     /// Sign it. With the last signature, the change takes effect.
     #[arg(long, requires = "id")]
-    pub approve: bool,
+    pub(crate) approve: bool,
     /// Reject it, or withdraw your own.
     #[arg(long, value_name = "REASON", requires = "id", conflicts_with = "approve", value_parser = parse_message)]
-    pub reject: Option<String>,
+    pub(crate) reject: Option<String>,
     #[command(flatten)]
-    pub key: KeyOption,
+    pub(crate) key: KeyOption,
     #[command(flatten)]
-    pub shown: Shown,
+    pub(crate) shown: Shown,
+    /// Replay the incidents of this time with proposed documents.
+    #[arg(long, value_name = "DURATION", default_value = "30d", value_parser = parse_some_time, display_order = 0)]
+    pub(crate) rehearse: Duration,
 }
 
 fn parse_role(text: &str) -> Result<Role, &'static str> {
@@ -144,18 +153,17 @@ fn parse_key(text: &str) -> Result<[u8; 32], &'static str> {
 }
 
 #[derive(Debug, Args)]
-#[non_exhaustive]
-pub struct ConnectOptions {
+pub(crate) struct ConnectOptions {
     /// What `hearten operator remote` has printed. Without it, this shows and tries the present connection.
-    pub address: Option<node_setup::connection::MeshAddress>,
+    pub(crate) address: Option<node_setup::connection::MeshAddress>,
     /// Another address of a host, such as a name in DNS or a forwarded port. Can be repeated.
     #[arg(long, value_name = "HOST:PORT")]
-    pub via: Vec<String>,
+    pub(crate) via: Vec<String>,
     /// Delete the connection of this machine.
     #[arg(long, conflicts_with_all = ["address", "via"])]
-    pub forget: bool,
+    pub(crate) forget: bool,
     #[command(flatten)]
-    pub key: KeyOption,
+    pub(crate) key: KeyOption,
     #[command(flatten)]
-    pub shown: Shown,
+    pub(crate) shown: Shown,
 }

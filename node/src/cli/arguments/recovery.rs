@@ -5,42 +5,42 @@ use clap::Args;
 use std::path::PathBuf;
 
 #[derive(Debug, Args)]
-pub struct BackupOptions {
+pub(crate) struct BackupOptions {
     /// The backup file.
-    pub file: PathBuf,
+    pub(crate) file: PathBuf,
     /// The file with the passphrase of the backup. Default: passphrase_file in hearten.toml.
     #[arg(long, value_name = "FILE")]
-    pub passphrase_file: Option<PathBuf>,
+    pub(crate) passphrase_file: Option<PathBuf>,
 }
 
 #[derive(Debug, Args)]
-pub struct RestoreOptions {
+pub(crate) struct RestoreOptions {
     #[command(flatten)]
-    pub backup: BackupOptions,
+    pub(crate) backup: BackupOptions,
     /// Only verify the backup, and show what it contains.
     #[arg(long)]
-    pub dry_run: bool,
+    pub(crate) dry_run: bool,
 }
 
 #[derive(Debug, Args)]
-pub struct RecoverOptions {
+pub(crate) struct RecoverOptions {
     /// Start the new epoch. Without this option, nothing changes.
     #[arg(long)]
-    pub yes: bool,
+    pub(crate) yes: bool,
     /// Discard the data of other hosts, even if it is newer or they have a quorum.
     #[arg(long)]
-    pub force: bool,
+    pub(crate) force: bool,
     /// Treat this host as if it did not answer, because you don't trust it. Can be repeated.
     #[arg(long, value_name = "HOST")]
-    pub ignore: Vec<String>,
+    pub(crate) ignore: Vec<String>,
     #[command(flatten)]
-    pub key: KeyOption,
+    pub(crate) key: KeyOption,
     /// The key of another admin, if several signatures are required. Can be repeated.
     #[arg(long, value_name = "FILE")]
-    pub cosign: Vec<PathBuf>,
+    pub(crate) cosign: Vec<PathBuf>,
     /// Sign with the recovery key. Reads it from the terminal or from standard input.
     #[arg(long, conflicts_with = "cosign")]
-    pub recovery_key: bool,
+    pub(crate) recovery_key: bool,
     #[command(flatten)]
-    pub shown: Shown,
+    pub(crate) shown: Shown,
 }

@@ -9,7 +9,7 @@ use clap::{Args, Subcommand};
 use protocol::types::id::Name;
 
 #[derive(Debug, Subcommand)]
-pub enum SecretCommand {
+pub(crate) enum SecretCommand {
     /// Read a value, encrypt it for some hosts, and sign their keys.
     Set(SetSecretOptions),
     /// List the secrets, and the hosts that can read them.
@@ -24,14 +24,13 @@ pub enum SecretCommand {
 }
 
 #[derive(Debug, Args)]
-#[non_exhaustive]
-pub struct SetSecretOptions {
+pub(crate) struct SetSecretOptions {
     /// Documents refer to it as secret:NAME. The value comes from the terminal or standard input.
     #[arg(value_parser = parse_name)]
-    pub name: Name,
+    pub(crate) name: Name,
     /// Only for the hosts that have this label now. Can be repeated. Default: all hosts.
     #[arg(long = "where", value_name = "KEY=VALUE", value_parser = parse_one_label)]
-    pub labels: Vec<(String, String)>,
+    pub(crate) labels: Vec<(String, String)>,
     #[command(flatten)]
-    pub change: ChangeOptions,
+    pub(crate) change: ChangeOptions,
 }

@@ -38,13 +38,13 @@ pub(super) fn parse_some_time(text: &str) -> Result<Duration, String> {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Since {
+pub(crate) enum Since {
     Moment(Timestamp),
     Ago(Duration),
 }
 
 impl Since {
-    pub fn at(self, now: Timestamp) -> Timestamp {
+    pub(crate) fn at(self, now: Timestamp) -> Timestamp {
         match self {
             Self::Moment(moment) => moment,
             Self::Ago(span) => {

@@ -4,10 +4,7 @@ mod machines;
 mod providers;
 
 use super::{
-    arguments::{
-        LabelChange,
-        later_commands::{AddPowerOptions, PowerKind},
-    },
+    arguments::{AddPowerOptions, LabelChange, PowerKind},
     browsers::failed,
     documents,
     format::{self, table},

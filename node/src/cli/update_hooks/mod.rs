@@ -4,7 +4,7 @@
 
 mod other_updates;
 
-use super::{arguments::later_commands::HookStage, format, holds};
+use super::{arguments::HookStage, format, holds};
 use node_api::{
     Exit, Failure, Request, client,
     host_requests::{HostRequest, TurnView},
