@@ -19,7 +19,7 @@ mod large;
 use figures::Figures;
 use flate2::{Compression, read::GzEncoder};
 use large::Large;
-use node::control::views::StatusView;
+use node_api::views::StatusView;
 use node_http::web::from_hosts::FromHosts;
 use protocol::{
     agent::{Agent, AgentConfig, Input, LocalPolicy},
@@ -133,7 +133,8 @@ fn measure(figures: &mut Figures, incidents: u32, suffix: &str) -> std::io::Resu
         let from_hosts = FromHosts::with_history(&agent, path, &std::sync::Arc::new(Ok(answer)));
         let render = || {
             let began = Instant::now();
-            let page = node::web::pages::html_with(&agent, now, path, &from_hosts).expect("a page");
+            let page =
+                node_http::web::pages::html_with(&agent, now, path, &from_hosts).expect("a page");
             let packed =
                 GzEncoder::new(&page[..], Compression::fast()).read_to_end(&mut Vec::new());
             (began.elapsed(), packed.expect("it is in memory"))

@@ -17,12 +17,8 @@
 //! - [`node_migration`]: converts data directories of format 1.
 //!
 //! This crate adds [`cli`], the commands, and `demo`, a mesh that repairs itself while you watch.
-//! Its other modules export the crates above.
 
 pub mod cli;
 
 mod demo;
 mod doctor;
-mod exports;
-
-pub use exports::*;

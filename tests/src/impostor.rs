@@ -8,7 +8,7 @@ use crate::{
 use anyhow::{Context, Result};
 use async_trait::async_trait;
 use consensus::{Consensus, Options, Wire, WireError};
-use node::net::{
+use node_net::{
     Book, Contact, Contacts, FrameSink, Handler, JoinBinding, Net, NetConfig, StreamKind,
 };
 use protocol::{

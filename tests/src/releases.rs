@@ -2,7 +2,7 @@
 
 use crate::hearten;
 use anyhow::{Context, Result, ensure};
-use node::setup::release::Release;
+use node_setup::release::Release;
 use protocol::types::format::Format;
 use std::{
     fs::{self, File},

@@ -5,12 +5,9 @@
 //! it does not send.
 
 use anyhow::{Context, Result, anyhow, bail};
-pub use node::daemon::{PeerRequest as Ask, PeerResponse as Reply};
-use node::{
-    identity::PeerKey,
-    net::StreamKind,
-    setup::{data_dir, pinned_trust},
-};
+pub use node_daemon::{PeerRequest as Ask, PeerResponse as Reply};
+use node_net::{StreamKind, identity::PeerKey};
+use node_setup::{data_dir, pinned_trust};
 use protocol::codec;
 use quinn::crypto::rustls::QuicClientConfig;
 use rustls::{

@@ -70,7 +70,7 @@ fn or_nan(seconds: Result<f64>) -> f64 {
 /// Sends a signal to a quarter of the hosts. Returns the seconds until the leader shows them in this
 /// state, and all other hosts as up.
 fn signal_quarter(mesh: &Mesh, leader: usize, signal: &str, state: &str) -> Result<f64> {
-    let query = serde_json::to_vec(&node::control::Query::Peers)?;
+    let query = serde_json::to_vec(&node_api::Query::Peers)?;
     let quarter = &mesh.hosts[mesh.hosts.len() - mesh.hosts.len() / 4..];
     let is_right = |row: &Value| {
         let got_signal = quarter.iter().any(|host| row["name"] == host.name);
@@ -92,7 +92,7 @@ fn detection(mesh: &mut Mesh, leader: usize, hangs: bool) -> Result<f64> {
     for victim in (0..mesh.hosts.len()).rev().take(3) {
         let name = mesh[victim].name.clone();
         // A list of all hosts, 50 times per second, would keep the leader of a large mesh busy.
-        let query = serde_json::to_vec(&node::control::Query::Peer { name: name.clone() })?;
+        let query = serde_json::to_vec(&node_api::Query::Peer { name: name.clone() })?;
         let reaches = |mesh: &Mesh, states: &[&str]| {
             until(&format!("{name} is one of {states:?}"), || {
                 let answer = mesh[leader].control(&query).ok()?.ok()?;

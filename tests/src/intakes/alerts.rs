@@ -2,7 +2,7 @@
 
 use super::fixture::Fixture;
 use crate::intakes::input::{says_why, text};
-use node::integrations::{
+use node_http::integrations::{
     ParseError, ParsedEvents, alertmanager, hospital::alert_format, json_mapping::Mapping,
     nagios_passive,
 };

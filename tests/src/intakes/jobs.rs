@@ -3,7 +3,7 @@
 
 use super::fixture::{Fixture, SURGEON};
 use crate::intakes::input::{says_why, text};
-use node::integrations::{ParseError, gotel, healthchecks, hospital::report_format, pacehb};
+use node_http::integrations::{ParseError, gotel, healthchecks, hospital::report_format, pacehb};
 use protocol::{
     anomaly::{
         Arrivals, FalseAlarmRate, Metric,

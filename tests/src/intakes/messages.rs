@@ -3,11 +3,8 @@
 
 use super::fixture::{Fixture, operation, operator};
 use crate::intakes::input::says_why;
-use node::{
-    daemon,
-    exec::evidence::store::{self, TEXT_MAX_BYTES},
-    setup::join_messages::{JoinAnswer, JoinRequest},
-};
+use node_host::evidence::store::{self, TEXT_MAX_BYTES};
+use node_setup::join_messages::{JoinAnswer, JoinRequest};
 use protocol::{
     anomaly::CheckModels,
     codec,
@@ -74,7 +71,7 @@ pub(super) fn report(bytes: &[u8]) -> bool {
 
 /// A gossip message. Whatever it unpacks to, the filter passes on no more than it has received.
 pub(super) fn gossip(bytes: &[u8]) -> bool {
-    daemon::filter_gossip(bytes)
+    node_daemon::filter_gossip(bytes)
         .inspect(|accepted| assert!(accepted.len() <= bytes.len()))
         .is_some()
 }
@@ -92,7 +89,7 @@ pub(super) fn join(bytes: &[u8]) -> bool {
 
 /// Requests between agents, replicated log entries, and learned check models.
 pub(super) fn peers(bytes: &[u8]) -> bool {
-    let read = daemon::MESSAGES.map(|again| settles(bytes, again));
+    let read = node_daemon::MESSAGES.map(|again| settles(bytes, again));
     let check_models = settles(bytes, |bytes| {
         codec::decode::<CheckModels>(bytes).ok().map(|check_models| codec::encode(&check_models))
     });

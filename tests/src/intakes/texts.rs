@@ -2,7 +2,10 @@
 
 use super::fixture::Fixture;
 use crate::intakes::input::{says_why, text};
-use node::{control::Request, exec::plugin::Answer, identity::Token, setup::config::Config};
+use node_api::Request;
+use node_host::plugins::Answer;
+use node_net::identity::Token;
+use node_setup::config::Config;
 use protocol::{
     document::{
         self,

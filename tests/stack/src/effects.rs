@@ -2,7 +2,7 @@
 
 use crate::observer::{Observer, lock};
 use async_trait::async_trait;
-use node::daemon::EffectRunner;
+use node_daemon::EffectRunner;
 use protocol::{
     agent::{BOOT_ID, DeliveryError, Input, Notification, Output, WorkOrder},
     document::Check,

@@ -3,16 +3,13 @@
 
 use anyhow::{Context, Result};
 use ed25519_dalek::SigningKey;
-use node::{
-    daemon::Running,
-    identity::PeerKey,
-    net::{Contact, Contacts},
-    setup::{
-        config::{Config, Http},
-        data_dir::{self, DataDir},
-        init::{self, HostOptions},
-        known_hosts, operator_key, peer_info, pinned_trust,
-    },
+use node_daemon::Running;
+use node_net::{Contact, Contacts, identity::PeerKey};
+use node_setup::{
+    config::{Config, Http},
+    data_dir::{self, DataDir},
+    init::{self, HostOptions},
+    known_hosts, operator_key, peer_info, pinned_trust,
 };
 use protocol::{
     document::bundle::Source,

@@ -1,6 +1,6 @@
 //! Observes every step of every agent and checks the simulator's invariants.
 
-use node::daemon::StepObserver;
+use node_daemon::StepObserver;
 use protocol::{
     agent::{Agent, Input, Output, RaftStatus},
     document::bundle::Source,

@@ -11,7 +11,7 @@ use crate::{
     trouble::{FaultRandom, Trouble},
 };
 use anyhow::{Context, Result, anyhow};
-use node::daemon::{Running, TestHooks};
+use node_daemon::{Running, TestHooks};
 use protocol::{
     document::bundle::Source,
     types::{

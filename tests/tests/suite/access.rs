@@ -3,16 +3,15 @@
 
 use anyhow::{Context, Result, ensure};
 use ed25519_dalek::SigningKey;
-use node::{
-    access::{Call, Interface, Listed, Who, table},
-    control::{self, Exit, Query, Request, views::MeshView},
-    net::StreamKind,
-};
 use node_api::{
+    Exit, Query, Request,
+    access::{Call, Interface, Listed, Who, table},
     host_requests::HostRequest,
     internal::{AnyRequest, NewRequest},
     remote::RemoteClient,
+    views::MeshView,
 };
+use node_net::StreamKind;
 use node_setup::{connection::Connection, operator_key::OperatorKey};
 use protocol::record::check_request::{CheckRequest, SignedCheckRequest};
 use protocol::record::pause::{Pause, PauseSource};
@@ -69,7 +68,7 @@ impl Matrix {
 
 /// An example of a call on the control socket, signed with this key if it needs a signature.
 fn request(call: &Call, host: &Host, key: &SigningKey) -> Result<Request> {
-    let view: MeshView = serde_json::from_value(control::call(&host.data, &Query::Mesh.into())?)?;
+    let view: MeshView = serde_json::from_value(node_api::call(&host.data, &Query::Mesh.into())?)?;
     let (mesh, expires) = (view.chain.mesh_id(), view.now.plus(Duration::from_secs(60)));
     let nonce = host.json(&["debug", "raft"])?["applied"].as_u64().context("an index")?;
     let order = |action| Order { mesh, nonce, expires, action }.sign(key);
@@ -130,7 +129,7 @@ fn request(call: &Call, host: &Host, key: &SigningKey) -> Result<Request> {
 }
 
 fn log_request(host: &Host, key: &SigningKey) -> Result<HostRequest> {
-    let view: MeshView = serde_json::from_value(control::call(&host.data, &Query::Mesh.into())?)?;
+    let view: MeshView = serde_json::from_value(node_api::call(&host.data, &Query::Mesh.into())?)?;
     let (mesh, expires) = (view.chain.mesh_id(), view.now.plus(Duration::from_secs(60)));
     let request =
         LogRequest { mesh, host: view.host, service: String::new(), reader: view.host, expires };
@@ -157,7 +156,7 @@ fn control_socket_accepts_only_the_users_in_the_table() -> Result<()> {
     let (host, mut matrix) = (&mesh[0], Matrix::default());
     let open = |path, mode| fs::set_permissions(path, fs::Permissions::from_mode(mode));
     open(mesh.folder(), 0o755)?;
-    let closed = run_as(NOBODY, 0, || Ok(control::call(&host.data, &Query::Status.into())))?;
+    let closed = run_as(NOBODY, 0, || Ok(node_api::call(&host.data, &Query::Status.into())))?;
     ensure!(closed.is_err_and(|failure| failure.exit_code == Exit::NotAllowed));
     // The agent must not rely on the permissions of the files.
     open(host.data.clone(), 0o755)?;
@@ -169,7 +168,7 @@ fn control_socket_accepts_only_the_users_in_the_table() -> Result<()> {
             .transpose()?;
         let ask = || match host_request(call) {
             Some(request) => Ok(node_api::client::call_host(&host.data, &request)),
-            None => released.as_ref().map(|it| control::call(&host.data, it)).context(call.name),
+            None => released.as_ref().map(|it| node_api::call(&host.data, it)).context(call.name),
         };
         for (caller, user, group, may) in [
             ("root", 0, 0, true),
@@ -214,7 +213,7 @@ fn signed_calls_accept_only_the_roles_in_the_table() -> Result<()> {
             let Who::Operator(needed) = call.who else { continue };
             let answer = match call.name {
                 "ReadLog" => node_api::client::call_host(&host.data, &log_request(host, &key)?),
-                _ => control::call(&host.data, &request(call, host, &key)?),
+                _ => node_api::call(&host.data, &request(call, host, &key)?),
             };
             let answer = match answer {
                 Err(failure) if failure.exit_code == Exit::NotAllowed => Err(failure.message),
@@ -246,11 +245,11 @@ fn remote_calls_accept_only_the_roles_in_the_table() -> Result<()> {
         let client = RemoteClient::new(connection.clone(), Arc::new(unlocked(&key)))?;
         if caller == "browser" {
             let view: MeshView =
-                serde_json::from_value(control::call(&host.data, &Query::Mesh.into())?)?;
+                serde_json::from_value(node_api::call(&host.data, &Query::Mesh.into())?)?;
             let mut next = view.chain.next();
             next.browsers.insert(name.parse()?, key.verifying_key().to_bytes());
             let trust = next.sign(&node_setup::operator_key::load(mesh.key().as_ref())?);
-            control::call(&host.data, &Request::ChangeTrust { trust })?;
+            node_api::call(&host.data, &Request::ChangeTrust { trust })?;
         } else if caller != "stranger" {
             add(host, &name, &key, role.unwrap_or(Role::Admin))?;
         }

@@ -2,7 +2,7 @@
 
 use crate::access::Matrix;
 use anyhow::{Context, Result, ensure};
-use node::access::{Interface, Who, table};
+use node_api::access::{Interface, Who, table};
 use std::{fs, io::Write, net::TcpStream};
 use tests::{
     Mesh,

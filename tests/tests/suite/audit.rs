@@ -1,7 +1,7 @@
 //! The audit log on real hosts: what it shows, and how it reveals changes.
 
 use anyhow::{Context, Result, ensure};
-use node::durable_file::unseal;
+use node_disk::durable_file::unseal;
 use protocol::{
     codec,
     ledger::{Ledger, changes::Change},

@@ -4,7 +4,9 @@
 
 use anyhow::{Context, Result, bail, ensure};
 use ed25519_dalek::SigningKey;
-use node::{control::Request, net::StreamKind, setup::operator_key};
+use node_api::Request;
+use node_net::StreamKind;
+use node_setup::operator_key;
 use protocol::{
     codec,
     document::bundle::{Bundle, SignedBundle, Source},

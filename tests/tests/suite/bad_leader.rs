@@ -3,7 +3,7 @@
 
 use anyhow::{Context, Result, ensure};
 use ed25519_dalek::SigningKey;
-use node::net::StreamKind;
+use node_net::StreamKind;
 use protocol::{
     codec,
     document::bundle::SignedBundle,

@@ -1,11 +1,11 @@
 //! Hostile network traffic: it is dropped, counted and logged, and the mesh still works afterwards.
 
 use anyhow::{Context, Result, ensure};
-use node::{
+use node_net::{
+    StreamKind,
     identity::{PeerKey, Token},
-    net::{self, StreamKind},
-    setup::{config::Config, join_messages, peer_info},
 };
+use node_setup::{config::Config, join_messages, peer_info};
 use protocol::types::refusal::Refusal;
 use std::{
     net::{SocketAddr, UdpSocket},
@@ -162,17 +162,17 @@ fn an_applicant_without_the_secret_is_turned_away(mesh: &Mesh, target: usize) ->
     };
     let info = own_info()?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let ask = |token: &Token, build: &dyn Fn(&net::JoinBinding) -> Vec<u8>| {
-        let read = |binding: &net::JoinBinding, answer: &[u8]| {
+    let ask = |token: &Token, build: &dyn Fn(&node_net::JoinBinding) -> Vec<u8>| {
+        let read = |binding: &node_net::JoinBinding, answer: &[u8]| {
             join_messages::JoinAnswer::read(answer, token, binding)
         };
-        anyhow::Ok(runtime.block_on(net::ask(&[host.address], token, &key, build, read))?)
+        anyhow::Ok(runtime.block_on(node_net::ask(&[host.address], token, &key, build, read))?)
     };
     let unknown = join_messages::JoinAnswer::Refused(Refusal::TokenUnknown);
     let with_a_guess = ask(&token, &|b| join_messages::sign(&guessed, b, info.clone()).encode())?;
     ensure!(with_a_guess == unknown, "{with_a_guess:?}");
-    let elsewhere = |binding: &net::JoinBinding| {
-        let other = net::JoinBinding { exporter: [1; 32], ..*binding };
+    let elsewhere = |binding: &node_net::JoinBinding| {
+        let other = node_net::JoinBinding { exporter: [1; 32], ..*binding };
         join_messages::sign(&token, &other, info.clone()).encode()
     };
     let replayed = ask(&token, &elsewhere)?;

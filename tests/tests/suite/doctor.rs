@@ -104,7 +104,11 @@ step = [{ name = "login", run = "echo hunter2" }]
 fn broken_notifiers_are_found_and_the_bundle_has_no_secrets() -> Result<()> {
     let mesh = Mesh::of(&["token=hunter2"])?;
     let host = &mesh[0];
-    node::durable_file::write_durably(&host.data.join("secrets.toml"), b"db = 'hunter2'", 0o600)?;
+    node_disk::durable_file::write_durably(
+        &host.data.join("secrets.toml"),
+        b"db = 'hunter2'",
+        0o600,
+    )?;
     mesh.apply(NOTIFIERS)?;
     problems(host, &["chat cannot reach its server", "pager lacks a valid secret"])?;
     host.ok(&["runbook", "run", "login", "--host", "h1", "--reason", "hunter2"])?;

@@ -1,12 +1,10 @@
 //! Complete files as evidence, snapshots, and the search in the evidence of many hosts.
 
 use anyhow::{Context, Result, ensure};
-use node::{
-    durable_file::{PRIVATE, write_durably},
-    exec::evidence::{
-        archive::{Archive, BundleKind},
-        store::Bundle,
-    },
+use node_disk::durable_file::{PRIVATE, write_durably};
+use node_host::evidence::{
+    archive::{Archive, BundleKind},
+    store::Bundle,
 };
 use protocol::types::id::{IncidentId, PeerId};
 use serde_json::{Value, json};

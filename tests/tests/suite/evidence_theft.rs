@@ -2,12 +2,10 @@
 
 use anyhow::{Context, Result, ensure};
 use ed25519_dalek::SigningKey;
-use node::{
-    control::Request,
-    durable_file::{PRIVATE, write_durably},
-    exec::evidence::{archive::BundleKind, store::Bundle},
-    setup::operator_key,
-};
+use node_api::Request;
+use node_disk::durable_file::{PRIVATE, write_durably};
+use node_host::evidence::{archive::BundleKind, store::Bundle};
+use node_setup::operator_key;
 use protocol::{
     record::evidence_request::EvidenceRequest,
     types::{id::IncidentId, time::Timestamp},

@@ -3,7 +3,7 @@
 
 use anyhow::{Context, Result, ensure};
 use data_encoding::HEXLOWER;
-use node::net::StreamKind;
+use node_net::StreamKind;
 use protocol::{
     record::{Entry, Record},
     types::id::PeerId,

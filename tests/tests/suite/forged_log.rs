@@ -2,7 +2,7 @@
 
 use crate::bad_leader::{DOCUMENTS, assigned, opened};
 use anyhow::{Context, Result, ensure};
-use node::durable_file::unseal;
+use node_disk::durable_file::unseal;
 use protocol::{
     codec,
     ledger::Ledger,

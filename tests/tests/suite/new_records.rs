@@ -1,7 +1,7 @@
 //! A record that release 0.2.0 lacks travels through the leader to the voters and the members.
 
 use anyhow::{Context, Result, ensure};
-use node::durable_file::unseal;
+use node_disk::durable_file::unseal;
 use protocol::{
     internal::{AnyEntry, Envelope},
     ledger::Ledger,

@@ -1,7 +1,7 @@
 //! Data directories that are restored from an old copy, such as a backup or a VM snapshot.
 
 use anyhow::{Context, Result};
-use node::control::Query;
+use node_api::Query;
 use std::{
     io::{Read, Write},
     net::Shutdown,

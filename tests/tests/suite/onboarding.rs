@@ -1,7 +1,7 @@
 //! `hearten recipe`, `discover`, `import` and `job run`, with real agents. The fleet has the real services.
 
 use anyhow::{Context, Result, ensure};
-use node::control::Exit;
+use node_api::Exit;
 use std::{fs, net::TcpListener, os::unix::process::CommandExt};
 use tests::{Host, Mesh, hearten, local_user::require_root, parts::isolated, until};
 

@@ -140,7 +140,11 @@ fn step_that_ran_after_the_backup_does_not_run_again() -> Result<()> {
     let mut site = Site::new(2)?;
     // While the mesh works, a restored host only catches up.
     let (secrets, text) = (site.mesh[1].data.join("secrets.toml"), "pager = 'a secret token'\n");
-    node::durable_file::write_durably(&secrets, text.as_bytes(), node::durable_file::PRIVATE)?;
+    node_disk::durable_file::write_durably(
+        &secrets,
+        text.as_bytes(),
+        node_disk::durable_file::PRIVATE,
+    )?;
     site.with_backup(1, "backup")?;
     site.lose_disk(1)?;
     site.signed(0, &["freeze", "--reason", "the backup has to see the incident"])?;

@@ -1,7 +1,7 @@
 //! Steps with another user, resource limits and secrets.
 
 use anyhow::{Context, Result, ensure};
-use node::durable_file::{PRIVATE, write_durably};
+use node_disk::durable_file::{PRIVATE, write_durably};
 use std::{fs, path::Path};
 use tests::{Mesh, until};
 
