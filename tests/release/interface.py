@@ -25,11 +25,10 @@ def extract(binary, recorded):
         }
 
 
-def check(binary, releases):
-    """Plays the story once for all releases."""
-    recorded = {one.name: (one / "interface.txt").read_text().splitlines() for one in releases}
-    found = extract(binary, set().union(*recorded.values()))
-    missing = [f"{name}: {item}" for name in recorded for item in recorded[name] if item not in found]
+def check(binary, release):
+    recorded = (release / "interface.txt").read_text().splitlines()
+    found = extract(binary, recorded)
+    missing = [item for item in recorded if item not in found]
     if missing:
         raise Failure("\n".join(["these released items have disappeared:", *missing]))
 
