@@ -34,7 +34,6 @@ mod monitoring;
 mod notifications;
 mod outgoing;
 pub mod recovery;
-mod released;
 mod steps;
 mod storage;
 mod test_hooks;

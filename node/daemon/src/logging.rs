@@ -1,6 +1,5 @@
 //! The log of the agent: its format and its filter.
 
-use crate::released::log_targets::with_released_names;
 use anyhow::Context;
 use tracing::Level;
 use tracing_subscriber::{
@@ -71,6 +70,6 @@ fn filter() -> (Targets, Option<String>) {
             let expected = "targets and levels were expected, as in info,node=debug";
             (usual(), Some(format!("RUST_LOG is {wanted:?}: {error}; {expected}")))
         },
-        |targets| (with_released_names(targets), None),
+        |targets| (targets, None),
     )
 }

@@ -67,7 +67,6 @@ mod namespaces;
 mod new_records;
 mod nginx;
 mod notices;
-mod old_command;
 mod old_copies;
 mod onboarding;
 mod operators;

@@ -56,7 +56,6 @@ pub(crate) struct State {
     /// One report at a time, so that requests can't overload the host.
     turn: Mutex<()>,
     for_page: Mutex<Option<(Instant, Vec<FoundService>)>>,
-    pub(crate) old_command: crate::released::old_command::OldCommand,
     pub(crate) survey_turn: Mutex<()>,
     pub(crate) surveys: PageCache<PeerId, Survey>,
     pub(crate) description_turn: Mutex<()>,

@@ -90,7 +90,6 @@ pub(crate) fn carry_out(
     request: Request,
 ) -> BoxFuture<'_, Result<Value, Failure>> {
     Box::pin(async move {
-        daemon.checks.discovery.old_command.check(&daemon.agent, &request)?;
         if needs_whole_ledger(&request) {
             daemon.need_whole_ledger().await?;
         }
@@ -155,9 +154,8 @@ pub(crate) fn carry_out(
             Request::Streams => streams(daemon).await,
             Request::Discover { programs } => {
                 // This comes first, because it waits for hosts that are starting.
-                let hosts = daemon.discovery().ask_all(programs.clone(), true).await;
+                let hosts = daemon.discovery().ask_all(programs, true).await;
                 let surveys = Box::pin(crate::checks::surveys::for_discovery(daemon)).await;
-                daemon.checks.discovery.old_command.record_discovery(&programs);
                 let mut answer = views::envelope::list(hosts);
                 node_api::internal::add_surveys(&mut answer, &surveys);
                 Ok(answer)
