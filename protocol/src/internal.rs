@@ -139,7 +139,6 @@ pub fn released_part(input: &AnyInput) -> Cow<'_, Input> {
 pub use crate::agent::leader::letter::{Letter, weekly_letter};
 pub use crate::agent::leader::outages::internal::leading_incident;
 pub use crate::agent::local_pause::holders::{PauseCaller, PauseChange, PauseHolders, ProcessId};
-pub use crate::agent::protection::first_host::internal::{UNNOTED_KEY, key_remark};
 pub use crate::agent::risks::{
     HostRisk, is_dismissed, known_risks, may_run_programs, report_risks,
 };

@@ -24,13 +24,6 @@ pub(crate) fn remember(data: &Path, key: &Path) -> Result<(), SetupError> {
     write_durably(&file, key.as_os_str().as_bytes(), PRIVATE).map_err(SetupError::file(file))
 }
 
-pub(crate) mod internal {
-    /// Whether this host has founded its mesh with a key file, and with 0.4.0 or later.
-    pub fn has_noted_key(data: &std::path::Path) -> bool {
-        data.join(crate::key_place::FILE).exists()
-    }
-}
-
 /// When the key file of this host was written. A copy has another time. `None` if the agent sees no such file.
 pub fn written_at(data: &Path) -> Option<Timestamp> {
     let first = std::fs::read(data.join(FILE)).map(OsString::from_vec).map(PathBuf::from);

@@ -27,7 +27,7 @@ pub mod init;
 /// Items for Hearten's own crates.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::{false_clone::review_old_marker, key_place::internal::has_noted_key};
+    pub use crate::false_clone::review_old_marker;
 }
 pub mod join;
 pub mod join_messages;

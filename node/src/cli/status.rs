@@ -138,9 +138,9 @@ fn settings(status: &StatusView) -> String {
 fn check(session: &Session) -> Result<u8, Failure> {
     let status = session.ask_for::<FullStatus>(Query::Status);
     let (code, text) = match &status {
-        Ok(FullStatus { mesh, single_points, key_remark, .. }) => {
+        Ok(FullStatus { mesh, single_points, .. }) => {
             let of_two = small_mesh::note(mesh.hosts.len()).filter(|_| mesh.hosts.len() == 2);
-            let notes = single_points.iter().chain(key_remark).map(String::as_str).chain(of_two);
+            let notes = single_points.iter().map(String::as_str).chain(of_two);
             let text = notes.fold(mesh.headline(), |text, note| format!("{text} · {note}"));
             (mesh.plugin_code().max((!single_points.is_empty()).into()), text)
         }

@@ -79,11 +79,6 @@ pub struct FullStatus {
     #[schemars(skip)]
     #[doc(hidden)]
     pub single_points: Vec<String>,
-    /// The same for the key of a mesh from before 0.4.0, where it is no warning.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(skip)]
-    #[doc(hidden)]
-    pub key_remark: Option<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(skip)]
     #[doc(hidden)]
@@ -170,7 +165,6 @@ impl FullStatus {
             lacks_recipes: old_recipes::lacks_new_ones(agent),
             holds_starts: holds_starts(agent.ledger().documents().specs()),
             single_points: agent.context().first_host_warnings(),
-            key_remark: protocol::internal::key_remark(agent.context()),
             holds: HoldRow::all(agent.ledger().package_holds(at)),
             standing_approvals: StandingApprovalRow::all(agent, at),
             risks: RiskRow::all(agent),
@@ -246,7 +240,7 @@ impl FullStatus {
                     old_recipes::REMEDY
                 )
             }))
-            .chain(self.single_points.iter().chain(&self.key_remark).cloned())
+            .chain(self.single_points.iter().cloned())
             .chain(self.holds_starts.then(|| HELD_STARTS.to_owned()))
             .chain(self.risks.split_first().map(|(first, rest)| {
                 let rest = if rest.is_empty() {

@@ -109,9 +109,6 @@ fn facts(task: &FactCollector, controller: Option<String>) -> BTreeMap<String, S
     facts.extend(of_addresses(own.filter(|it| *it != listed && !it.ip().is_loopback())));
     let key = node_setup::key_place::written_at(&task.data);
     facts.extend(key.map(|at| (OPERATOR_KEY.to_owned(), format!("file {}", at.millis()))));
-    if key.is_some() && !node_setup::internal::has_noted_key(&task.data) {
-        facts.insert(protocol::internal::UNNOTED_KEY.to_owned(), "yes".to_owned());
-    }
     // Most hosts have no such certificate. A broken one is reported when its address is opened.
     facts.extend(PhoneFiles::of(&task.data).fingerprint().map(|it| (FINGERPRINT.to_owned(), it)));
     facts.extend(Machine::with_controller(controller).into_facts());

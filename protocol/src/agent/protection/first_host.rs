@@ -9,41 +9,13 @@ pub const OPERATOR_KEY: &str = "operator_key";
 /// A smaller mesh can't lose its first host anyway.
 const HOSTS_MIN: usize = 3;
 
-pub(crate) mod internal {
-    use crate::{
-        agent::context::AgentContext, ledger::internal::is_older_than, types::internal::since,
-    };
-
-    /// The fact of a host that has a key, but has not noted its place. Since 0.4.0, the founder of a mesh does that.
-    pub const UNNOTED_KEY: &str = "unnoted_key";
-
-    /// Monitors of an older mesh don't expect a warning for its key, so it only gets the text.
-    pub fn key_remark(context: &AgentContext) -> Option<String> {
-        (context.could_lose_a_host() && is_older_than_the_warning(context))
-            .then(|| context.lone_key())?
-    }
-
-    /// The log of format 8 doesn't say where a mesh comes from, but its first host knows.
-    fn is_older_than_the_warning(context: &AgentContext) -> bool {
-        let first = || context.ledger.roster().members().min_by_key(|(_, it)| it.joined_at);
-        is_older_than(&context.ledger, since::PATHS)
-            || (is_older_than(&context.ledger, since::STABLE_SELECTION)
-                && first()
-                    .and_then(|(peer, _)| context.view.report(peer))
-                    .is_some_and(|report| report.facts.contains_key(UNNOTED_KEY)))
-    }
-}
-
 #[doc(hidden)]
 impl AgentContext {
     pub fn first_host_warnings(&self) -> Vec<String> {
         if !self.could_lose_a_host() {
             return Vec::new();
         }
-        self.lone_vote()
-            .into_iter()
-            .chain(self.lone_key().filter(|_| internal::key_remark(self).is_none()))
-            .collect()
+        self.lone_vote().into_iter().chain(self.lone_key()).collect()
     }
 
     fn could_lose_a_host(&self) -> bool {
