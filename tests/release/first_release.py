@@ -3,15 +3,15 @@
 import hashlib
 import json
 import lzma
-import re
 import shutil
 import subprocess
 import tarfile
 import time
 
 import first_story
+import first_words
 from comparison import differences, masked
-from first_story import FOLDER, ask, incident
+from first_story import FOLDER, ask
 from host import Failure, until
 from mesh import open_mesh
 from stored_data import WRITTEN_AT, verify_audit_log
@@ -25,7 +25,6 @@ def use_old_layout(mesh):
     """The first release has the operator's key in a data directory, and no `/livez`."""
     for host in mesh.hosts:
         host.variables["HEARTEN_OPERATOR_KEY"] = str(mesh.voter.data / "operator.key")
-        host.variables["HEARTEN_COMPAT"] = "1"
         host.liveness = "/ping"
 
 
@@ -33,7 +32,6 @@ def pin(binary, folder):
     with open_mesh(binary, WRITTEN_AT) as mesh:
         use_old_layout(mesh)
         first_story.play(mesh)
-        (folder / "commands.txt").write_text("".join(f"{line}\n" for line in commands(mesh.voter, [])))
         # All active checks run in this time.
         time.sleep(3)
         answers = {question: ask(mesh.voter, question) for question in first_story.questions(mesh.voter)}
@@ -44,17 +42,6 @@ def pin(binary, folder):
                 archive.add(mesh.folder / name, name, filter=without_owner)
     answers = {question: masked(answer, f"{PREFIX}{question}: ") for question, answer in answers.items()}
     (folder / "format-1.json.xz").write_bytes(lzma.compress(json.dumps(answers, indent=1).encode()))
-
-
-def commands(host, path):
-    """Yields each command with each of its flags. These lines end before they can do anything."""
-    text = host.ok(*path, "--help")
-    inner = re.findall(r"^  (\S+)", text.partition("Commands:\n")[2].partition("\n\n")[0], re.M)
-    for name in inner:
-        yield from commands(host, [*path, name])
-    if not inner:
-        for flag, value in re.findall(r"^ {2,6}(?:-\w, )?(--[\w-]+)( <)?", text, re.M):
-            yield " ".join([*path, flag] + ([] if value or flag == "--help" else ["--help"]))
 
 
 def without_owner(entry):
@@ -82,7 +69,7 @@ def migrate(binary, folder):
             raise Failure("the migration has changed an old directory")
         for host in mesh.hosts:
             host.start()
-        first_story.wait_for_voters(mesh)
+        first_story.wait_for_voters(mesh, first_words.ask)
         answers = json.loads(lzma.decompress((folder / "format-1.json.xz").read_bytes()))
         upgrade_texts(mesh.voter, answers)
         until("all records are the same", lambda: compare(mesh.voter, answers))
@@ -144,7 +131,7 @@ def compare(host, answers):
     found = [
         line
         for question, recorded in answers.items()
-        for line in differences(recorded, ask(host, question), f"{PREFIX}{question}: ")
+        for line in differences(recorded, first_words.ask(host, question), f"{PREFIX}{question}: ")
     ]
     if found:
         raise Failure("\n".join(found))
@@ -152,34 +139,27 @@ def compare(host, answers):
 
 
 def continue_work(mesh):
-    """The old operator's key approves a step of an old incident. Old programs and receivers work."""
+    """The old operator's key approves a step of an old incident. A script in a file gets the old variables."""
     voter = mesh.voter
-    voter.ok("thaw")
-    voter.ok("approve", incident(voter, "replace-disk", "waiting")["id"])
-    done = voter.json("incident", "show", incident(voter, "replace-disk", "resolved")["id"])
+    voter.ok("unfreeze")
+    voter.ok("approve", first_story.incident(voter, "replace-disk", "waiting")["id"])
+    done = voter.json("incident", "show", first_story.incident(voter, "replace-disk", "resolved")["id"])
     expect([attempt["output"] for attempt in done["attempts"]], ["drained member\n", "ordered for member\n"])
     expect(first_story.break_web(mesh), f"restart on voter at {voter.address}\n")
-    voter.ok("signal", "ExporterDown", "--host", "voter")
-    messages = lambda: [body for path, _, body in mesh.webhooks if path == "/ops" and body.get("peer") == "voter"]
-    expect(until("the hook gets a signed message", messages)[0]["news"], "called")
+    voter.ok("alert", "raise", "ExporterDown", "--host", "voter")
+    messages = lambda: [body for path, _, body in mesh.webhooks if path == "/ops" and body.get("host") == "voter"]
+    expect(until("the hook gets a signed message", messages)[0]["event"], "problem")
     voter.ok("document", "rollback", "3")
     newest = json.loads(voter.ok("debug", "release"))["newest_format"]
     for host in mesh.hosts:
         until(f"{host.name} has format {newest}", lambda: host.status()["format"] == newest)
         verify_audit_log(host)
-    # Without the variable, only an old command gets the old answer.
-    del voter.variables["HEARTEN_COMPAT"]
-    expect(["hosts" in voter.status(), "peers" in voter.json("peer", "list")], [True, True])
 
 
 def words(binary, folder):
-    """The old commands play the whole story with this binary, and its old examples are accepted."""
+    """The examples of the first release are valid, and can be rewritten."""
     with open_mesh(binary) as mesh:
-        use_old_layout(mesh)
         host = mesh.voter
-        expect(host.run("thaw").stderr.splitlines()[0], "warning: `thaw` is now `unfreeze`")
-        lines = (folder / "commands.txt").read_text().splitlines()
-        expect([line for line in lines if re.search("unexpected|unrecognized", host.run(*line.split()).stderr)], [])
         examples = sorted((FOLDER / "examples").iterdir())
         shutil.copytree(FOLDER / "examples", mesh.folder / "examples")
         validated = host.run("document", "validate", "examples")
@@ -191,7 +171,6 @@ def words(binary, folder):
             with open(mesh.folder / "examples" / example.name) as upgraded:
                 lines = list(zip(example.read_text().splitlines(), upgraded.read().splitlines(), strict=True))
             expect([old for old, new in lines if not new.endswith(old.partition("#")[2])], [])
-        first_story.play(mesh)
 
 
 def expect(found, expected):

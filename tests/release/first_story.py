@@ -65,12 +65,12 @@ def found(mesh):
         secrets.write_text(SECRETS)
         host.start()
         until(f"{host.name} has a leader", lambda: host.status()["quorum"])
-    wait_for_voters(mesh)
+    wait_for_voters(mesh, ask)
 
 
-def wait_for_voters(mesh):
+def wait_for_voters(mesh, ask):
     def all_vote(host):
-        rows = host.json("peer", "list")["peers"]
+        rows = ask(host, "peer list")["peers"]
         return [row["state"] == "alive" and row["role"] in ("leader", "voter") for row in rows] == [True] * 3
 
     for host in mesh.hosts:

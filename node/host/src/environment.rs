@@ -6,6 +6,7 @@
 //! no label or parameter can inject code.
 
 use protocol::document::command::Command;
+use protocol_compat::variables as old_variables;
 use std::{
     collections::BTreeMap,
     env,
@@ -20,28 +21,30 @@ pub struct Environment(BTreeMap<String, String>);
 
 impl From<BTreeMap<String, String>> for Environment {
     /// The keys are full names, such as `HEARTEN_HOST`.
-    fn from(mut variables: BTreeMap<String, String>) -> Self {
-        // A document doesn't tell which names its programs read.
-        protocol_compat::answers::add_variables(&mut variables, prefers_old_answers());
+    fn from(variables: BTreeMap<String, String>) -> Self {
         Self(variables)
     }
 }
 
 impl Environment {
-    /// `variable` is the full name, such as `HEARTEN_HOST`.
+    /// `variable` is the full name, such as `HEARTEN_HOST`. A stored document may ask for an old one.
     pub fn get(&self, variable: &str) -> Option<&str> {
-        self.0.get(variable).map(String::as_str)
+        self.0.get(variable).map(String::as_str).or_else(|| old_variables::value(variable, &self.0))
+    }
+
+    /// The variables of the first release that this command gets too.
+    pub(crate) fn old_variables(&self, command: &Command) -> Vec<(String, String)> {
+        old_variables::for_command(&command.words(), &self.0)
     }
 
     pub fn variables(&self) -> impl Iterator<Item = (&str, &str)> {
         self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
-    /// The names of all variables that a command sees, including the inherited ones.
+    /// The names of today's variables that a command sees, including the inherited ones.
     pub fn names(&self) -> Vec<String> {
         let inherited = inherited().into_iter().map(|(name, _)| name.to_owned());
         let mut names: Vec<String> = self.0.keys().cloned().chain(inherited).collect();
-        names.retain(|name| !protocol_compat::answers::is_old_variable(name));
         names.sort();
         names
     }
@@ -69,11 +72,6 @@ impl Environment {
         let missing = || format!("the argument ${variable} names a variable that is not set here");
         self.get(variable).map(str::to_owned).ok_or_else(missing)
     }
-}
-
-/// Whether this process has to answer as the first release did.
-pub fn prefers_old_answers() -> bool {
-    env::var_os(protocol_compat::SWITCH).is_some_and(|value| value == "1")
 }
 
 /// Whether this is a complete `HEARTEN_…` variable name.
@@ -116,6 +114,16 @@ mod tests {
         );
         let script = Command::Script("echo $HEARTEN_HOST".to_owned());
         assert_eq!(environment.expand(&script).unwrap(), ["/bin/sh", "-c", "echo $HEARTEN_HOST"]);
+    }
+
+    #[test]
+    fn old_variable_of_a_stored_document_is_expanded() {
+        let environment = of_peer("web-1");
+        assert_eq!(
+            environment.expand(&argv(&["echo", "$HEARTEN_PEER"])).unwrap(),
+            ["echo", "web-1"]
+        );
+        assert_eq!(environment.get("HEARTEN_PEERS"), None);
     }
 
     #[test]

@@ -130,17 +130,8 @@ pub fn main() -> ExitCode {
     if let Some(result) = step_processes::run_if_named() {
         return exit_code(result.map(|()| 0));
     }
-    let line = protocol_compat::commands::upgrade(std::env::args_os().collect());
-    let advice = line.words.advice();
-    if let Some(advice) = &advice {
-        format::message(&format!("warning: {advice}"));
-    }
-    if advice.is_some() || node_host::environment::prefers_old_answers() {
-        format::use_old_answers(line.command);
-    }
     // clap exits the process itself: with 2 for wrong usage, with 0 for --help.
-    let matches =
-        overview::with_grouped_help(later_commands::root()).get_matches_from(line.arguments);
+    let matches = overview::with_grouped_help(later_commands::root()).get_matches();
     if let Some((data, command)) =
         matches.get_one::<std::path::PathBuf>("data_dir").zip(matches.subcommand_name())
     {

@@ -3,6 +3,7 @@
 use crate::{
     OldWords,
     table::{Place, TABLE, is_path},
+    variables::{self, OldVariable},
 };
 use std::ops::Range;
 use toml_parser::{
@@ -20,6 +21,15 @@ pub enum FileKind {
 /// Returns the text with today's words. A text that is not TOML stays as it is, for its parser to
 /// report.
 pub fn upgrade(kind: FileKind, text: &str) -> (String, OldWords) {
+    rewrite(kind, text, &variables::ALL)
+}
+
+/// Like [`upgrade`] for documents, but their variables stay as they are written.
+pub fn upgrade_except_variables(text: &str) -> String {
+    rewrite(FileKind::Documents, text, &[]).0
+}
+
+fn rewrite(kind: FileKind, text: &str, variables: &[OldVariable]) -> (String, OldWords) {
     let root = match kind {
         FileKind::Documents => None,
         FileKind::Settings => Some("settings".to_owned()),
@@ -28,7 +38,7 @@ pub fn upgrade(kind: FileKind, text: &str) -> (String, OldWords) {
     let path = Vec::from_iter(root);
     let tables = vec![OpenTable { depth: path.len(), ..OpenTable::default() }];
     let (pairs, edits, words) = Default::default();
-    let mut walk = Walk { kind, text, path, tables, key_start: 0, pairs, edits, words };
+    let mut walk = Walk { kind, text, variables, path, tables, key_start: 0, pairs, edits, words };
     // This parser also limits the depth.
     if toml::de::DeTable::parse(text).is_ok() {
         let mut events: Vec<Event> = Vec::new();
@@ -70,6 +80,7 @@ struct Pair {
 struct Walk<'a> {
     kind: FileKind,
     text: &'a str,
+    variables: &'a [OldVariable],
     /// With today's words.
     path: Vec<String>,
     tables: Vec<OpenTable>,
@@ -147,18 +158,27 @@ impl Walk<'_> {
     }
 
     fn value(&mut self, range: Range<usize>, decoded: &str) {
+        if self.kind != FileKind::Documents {
+            return;
+        }
         let mut written = self.text[range.clone()].to_owned();
-        for &(place, old, new) in TABLE.iter().filter(|_| self.kind == FileKind::Documents) {
+        for &(place, old, new) in TABLE {
             let upgraded = if let Place::Value(path) = place {
                 (decoded == old && is_path(path, &self.path)).then(|| format!("\"{new}\""))
             } else if let Place::Placeholder(path) = place {
                 is_path(path, &self.path).then(|| written.replace(old, new))
             } else {
-                (place == Place::Variable).then(|| with_new_variable(&written, old, new))
+                None
             };
             if let Some(upgraded) = upgraded.filter(|upgraded| *upgraded != written) {
                 self.words.add(old, new);
                 written = upgraded;
+            }
+        }
+        for variable in self.variables {
+            if let Some(renamed) = variable.renamed_in(&written) {
+                self.words.add(variable.old, variable.new);
+                written = renamed;
             }
         }
         if written != self.text[range.clone()] {
@@ -211,23 +231,6 @@ impl Walk<'_> {
     }
 }
 
-/// Renames `$OLD` and `${OLD}`, unless the script sets this variable itself.
-fn with_new_variable(script: &str, old: &str, new: &str) -> String {
-    if script.contains(&format!("{old}=")) {
-        return script.to_owned();
-    }
-    let (mut renamed, mut copied) = (String::new(), 0);
-    for (start, _) in script.match_indices(old) {
-        let (before, after) = (&script[..start], &script[start + old.len()..]);
-        let is_whole = !after.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '_');
-        if is_whole && (before.ends_with('$') || before.ends_with("${")) {
-            renamed.extend([&script[copied..start], new]);
-            copied = start + old.len();
-        }
-    }
-    renamed + &script[copied..]
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -276,6 +279,14 @@ mod tests {
         }
         let secrets = "peer = '$HEARTEN_PEER'";
         assert_eq!(upgrade(FileKind::Secrets, secrets).0, secrets);
+    }
+
+    #[test]
+    fn variables_can_stay_as_they_are_written() {
+        assert_eq!(
+            upgrade_except_variables("[[runbook.rung]]\nrun = 'echo $HEARTEN_PEER'"),
+            "[[runbook.step]]\nrun = 'echo $HEARTEN_PEER'"
+        );
     }
 
     #[test]

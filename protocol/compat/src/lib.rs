@@ -1,19 +1,13 @@
-//! Translates the words of the first release, commit 58c0cc42. No other code knows them.
+//! Reads the words of the first release, commit 58c0cc42, in files and stored documents.
 //!
-//! Input is translated where it enters the program, so the ledger and older hosts see only today's
-//! words. `table` has all words, and the other modules apply it:
-//!
-//! - [`files`]: documents, settings and secrets.
-//! - [`commands`]: the command line.
-//! - [`answers`]: JSON and environment variables.
+//! - [`files`] translates documents, settings and secrets where they enter the program. So the ledger
+//!   sees only today's keys. `table` has the words.
+//! - [`variables`] serves the commands that read an old environment variable, because signed text can't
+//!   be rewritten.
 
-pub mod answers;
-pub mod commands;
 pub mod files;
 mod table;
-
-/// The environment variable that selects the old answers, if it is `1`.
-pub const SWITCH: &str = "HEARTEN_COMPAT";
+pub mod variables;
 
 /// The old words that an input contains, each one once.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

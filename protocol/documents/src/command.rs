@@ -11,6 +11,16 @@ pub enum Command {
     Argv(Vec<String>),
 }
 
+impl Command {
+    /// The script, or the arguments with spaces between them.
+    pub fn words(&self) -> String {
+        match self {
+            Self::Script(script) => script.clone(),
+            Self::Argv(elements) => elements.join(" "),
+        }
+    }
+}
+
 /// Quotes a text as a single shell word.
 pub fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', "'\\''"))

@@ -89,7 +89,8 @@ impl Agent {
             return Err(Refusal::NotForSurgeons { step: step.name.clone() });
         };
         let mut variables = order.variables;
-        protocol_compat::answers::add_variables(&mut variables, false);
+        let old = protocol_compat::variables::for_command(&command.words(), &variables);
+        variables.extend(old);
         Ok(script(&command, &variables, order.timeout))
     }
 }

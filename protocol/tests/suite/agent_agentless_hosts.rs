@@ -141,6 +141,19 @@ fn last_outcome(incident: &Incident) -> Option<Outcome> {
 }
 
 #[test]
+fn surgeon_gets_an_old_variable_only_if_the_step_may_read_it() {
+    for (run, gets_it) in
+        [("echo $HEARTEN_PEER", true), ("/opt/restart", true), ("systemctl restart db", false)]
+    {
+        let mut driver = mesh(&RESTART.replace("systemctl restart db", run));
+        fires(&mut driver);
+        assigned(&mut driver, 1);
+        let script = asks(&driver, 3).expect("it may").expect("it waits").script;
+        assert_eq!(script.contains("export HEARTEN_PEER='old-db'"), gets_it, "{script}");
+    }
+}
+
+#[test]
 fn agentless_host_is_repaired_only_by_its_surgeon() {
     let mut driver = mesh(RESTART);
     assert_eq!(asks(&driver, 2), Ok(None), "nothing is wrong");
@@ -149,12 +162,9 @@ fn agentless_host_is_repaired_only_by_its_surgeon() {
     let incident = driver.incident();
     assert_eq!(incident.peer, agentless_host(&driver));
     let operation = asks(&driver, 3).expect("it may").expect("it waits");
-    for line in [
-        "export HEARTEN_HOST='old-db'",
-        "export HEARTEN_PEER='old-db'",
-        "HEARTEN_LABEL_UNIT='it'\\''s 5'",
-        "timeout -k 5 30",
-    ] {
+    for line in
+        ["export HEARTEN_HOST='old-db'", "HEARTEN_LABEL_UNIT='it'\\''s 5'", "timeout -k 5 30"]
+    {
         assert!(operation.script.contains(line), "{line}: {}", operation.script);
     }
     assert_eq!(claims(&mut driver, 3, 77), Ok(ledger::outcome::Effect::Done));

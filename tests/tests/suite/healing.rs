@@ -124,10 +124,6 @@ fn documented_example_heals_a_host_and_explains_the_incident() {
         ("RUNBOOK", "mend-env-dump"),
         ("STEP", "mend"),
         ("UMASK", "022"),
-        // The names of the first release.
-        ("PEER", "h1"),
-        ("PEER_ADDRESS", "127.0.0.1"),
-        ("RUNG", "mend"),
         ("CHECK", "env-dump"),
         ("VERDICT", "fail"),
         ("LABEL_ROLE", "web"),

@@ -99,6 +99,6 @@ fn mesh_of_the_first_release_is_migrated_with_every_record() -> Result<()> {
 
 #[test]
 #[ignore = "needs python3 and faketime"]
-fn commands_and_documents_of_the_first_release_still_work() -> Result<()> {
+fn documents_of_the_first_release_are_still_valid() -> Result<()> {
     run("words")
 }

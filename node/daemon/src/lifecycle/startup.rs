@@ -46,6 +46,11 @@ const STOP_WITHIN: Duration = Duration::from_secs(8);
 
 /// Runs the agent until it is stopped.
 pub fn run(data: &Path) -> anyhow::Result<()> {
+    // Steps and webhooks that rely on this variable would get other values without notice.
+    anyhow::ensure!(
+        std::env::var_os("HEARTEN_COMPAT").is_none_or(|value| value != "1"),
+        "HEARTEN_COMPAT=1 is no longer supported: adapt your steps and webhooks as `hearten help changelog` says, and remove the variable"
+    );
     node_host::internal::raise_priority();
     // One thread handles all network I/O. A second one would wake up with every other packet, which
     // costs an idle host more than it saves. Long computations and blocking calls run in their own

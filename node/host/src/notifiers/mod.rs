@@ -407,7 +407,7 @@ fn plain(message: &Notification) -> Value {
     let others = message.others.iter();
     let others =
         others.map(|other| json!({ "incident": other.incident.to_string(), "host": other.peer }));
-    let mut plain = json!({
+    json!({
         "schema": 1,
         "key": format!("{}/{}/{}", message.mesh, message.incident, message.notice),
         "mesh": message.mesh.as_str(),
@@ -428,11 +428,7 @@ fn plain(message: &Notification) -> Value {
         "title": message.title,
         "text": message.text,
         "others": others.collect::<Vec<_>>(),
-    });
-    if crate::environment::prefers_old_answers() {
-        protocol_compat::answers::of_notification(&mut plain);
-    }
-    plain
+    })
 }
 
 /// An event for the PagerDuty Events API, version 2.

@@ -201,12 +201,14 @@ fn start(
         let ours = pipe::Sender::from_owned_fd(OwnedFd::from(ours)).map_err(plain)?;
         (Stdio::from(theirs), Some(ours))
     };
+    let old_variables = environment.old_variables(command);
     let mut wrapped = CommandWrap::with_new(program, |command| {
         command
             .args(arguments)
             .env_clear()
             .envs(inherited())
             .envs(environment.variables())
+            .envs(old_variables.iter().cloned())
             .env(MARKER, &run)
             .current_dir("/")
             .stdin(stdin)

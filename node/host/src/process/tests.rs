@@ -271,3 +271,15 @@ async fn command_cancelled_before_its_start_does_not_run() {
     assert_eq!((ran.end, ran.pid), (ExitReason::Cancelled, None));
     assert!(!folder.path().join("begun").exists());
 }
+
+#[tokio::test]
+async fn old_variable_reaches_only_commands_that_may_read_it() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("script");
+    fs::write(&file, "echo $HEARTEN_PEER").unwrap();
+    for script in ["echo $HEARTEN_PEER".to_owned(), format!("sh {}", file.display())] {
+        assert_eq!(run_script(&script, seconds(60)).await.output.trim(), "web-1", "{script}");
+    }
+    let all = run_argv(&["env"]).await.output;
+    assert!(all.contains("HEARTEN_HOST=web-1") && !all.contains("HEARTEN_PEER"), "{all}");
+}

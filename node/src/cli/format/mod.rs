@@ -15,13 +15,6 @@ use std::io::{self, IsTerminal, Write};
 
 const BOLD: &str = "\u{1b}[1m";
 
-/// The command that runs, if it has to answer as the first release did.
-static OLD_COMMAND: std::sync::OnceLock<String> = std::sync::OnceLock::new();
-
-pub(super) fn use_old_answers(command: String) {
-    OLD_COMMAND.get_or_init(|| command);
-}
-
 /// Text without characters that control a terminal, apart from its own colors.
 #[derive(Debug, Default)]
 pub(super) struct Text(String);
@@ -124,13 +117,7 @@ pub(super) fn show<T: Into<Text>>(
     answer: &impl serde::Serialize,
     table: impl FnOnce() -> T,
 ) -> Result<(), Failure> {
-    let for_scripts = || {
-        let mut answer = serde_json::json!(answer);
-        if let Some(command) = OLD_COMMAND.get() {
-            protocol_compat::answers::of_command(command, &mut answer);
-        }
-        answer
-    };
+    let for_scripts = || serde_json::json!(answer);
     match shown.format() {
         Format::Table => write(&table().into()),
         Format::Json => write(&json(&for_scripts())),
