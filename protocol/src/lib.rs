@@ -20,6 +20,7 @@
 //! - [`agent`]: the decisions of one host.
 //! - [`explain`]: why something was done, or was not.
 //! - [`history`]: the verdicts and metrics of a check over 30 days.
+//! - [`old_variables`]: which documents name a variable of the first release.
 //! - `service`: whether a unit or a container has crashed, was stopped, loops or is frozen.
 //! - `upgrade`: whether a new binary is to blame for what fails during its trial.
 
@@ -31,6 +32,7 @@ pub mod explain;
 pub mod history;
 #[doc(hidden)]
 pub mod internal;
+pub mod old_variables;
 mod released;
 #[doc(hidden)]
 pub mod service;

@@ -1,10 +1,11 @@
 //! Reads the files that users write, for `hearten test` and all other commands.
 
+use protocol::old_variables::OldVariableUse;
 use protocol::{
     document::bundle::{BUNDLE_BYTES_MAX, Source},
     text,
 };
-use protocol_compat::files::{FileKind, upgrade};
+use protocol_compat::files::{FileKind, upgrade, upgrade_except_variables};
 use std::{
     collections::BTreeSet,
     fs::{self, File},
@@ -49,7 +50,10 @@ impl std::fmt::Display for Unreadable {
 /// The documents in some files and directories.
 #[derive(Debug, Default)]
 pub struct DocumentFiles {
+    /// With today's words.
     pub sources: Vec<Source>,
+    /// The old variables, as the files have them.
+    pub old_variables: Vec<OldVariableUse>,
     skipped: Vec<PathBuf>,
     /// Links can lead to a file twice, or to a directory above them.
     seen: BTreeSet<PathBuf>,
@@ -165,8 +169,12 @@ impl DocumentFiles {
         if self.bytes > BUNDLE_BYTES_MAX {
             return too_large();
         }
-        let (file, (text, words)) =
-            (path.display().to_string(), upgrade(FileKind::Documents, &text));
+        let file = path.display().to_string();
+        if protocol_compat::variables::is_any_in(&text) {
+            let as_written = Source { file: file.clone(), text: upgrade_except_variables(&text) };
+            self.old_variables.extend(OldVariableUse::in_source(&as_written));
+        }
+        let (text, words) = upgrade(FileKind::Documents, &text);
         self.warnings.extend(words.advice().map(|advice| {
             format!("warning: {file}: {advice}; `hearten document upgrade` rewrites the file")
         }));

@@ -32,6 +32,7 @@ use protocol::{
         source_text::removal,
         validate::{impossible_steps, read_bundle},
     },
+    old_variables::OldVariableUse,
     record::proposal::Proposal,
     types::{
         document_key::{DocumentKey, DocumentKind},
@@ -51,7 +52,7 @@ const SERVICES_NAMED_MAX: usize = 20;
 const ADDED_NAMED_MAX: usize = 10;
 
 pub(super) fn apply(session: &Session, mut options: ApplyOptions) -> Result<(), Failure> {
-    let mut sources = read(&options.files)?;
+    let (mut sources, old_variables) = read_with_old_variables(&options.files)?;
     refuse(&impossible_steps(&sources, &BTreeMap::new()), 0, "nothing was applied")?;
     let LaterApplyOptions { check, rehearse, allow_empty } = session.later.options();
     options.change.dry_run |= check || rehearse.is_some() && !options.change.propose;
@@ -71,6 +72,10 @@ pub(super) fn apply(session: &Session, mut options: ApplyOptions) -> Result<(), 
             format::message(&format!("warning: {message}"));
         }
         sources.extend(gone);
+    }
+    if !old_variables.is_empty() {
+        let preview = session.ask_for(Query::Preview { sources: sources.clone() })?;
+        refuse(&in_changed_documents(old_variables, &preview), 0, "nothing was applied")?;
     }
     if let Some(time) = rehearse {
         let (_, preview) = preview(session, &sources)?;
@@ -95,6 +100,13 @@ pub(super) fn apply(session: &Session, mut options: ApplyOptions) -> Result<(), 
         ),
     };
     Err(Failure::new(Exit::Drift, drift))
+}
+
+/// A document that the mesh already has may keep an old variable, so that its file can be applied again.
+fn in_changed_documents(uses: Vec<OldVariableUse>, preview: &PreviewView) -> Vec<Problem> {
+    let changed: BTreeSet<&str> = preview.changes.iter().map(|one| &*one.document).collect();
+    let refused = uses.into_iter().filter(|one| changed.contains(&*one.key.to_string()));
+    refused.map(OldVariableUse::into_problem).collect()
 }
 
 fn preview(
@@ -274,12 +286,15 @@ pub(super) fn refuse(problems: &[Problem], more: usize, therefore: &str) -> Resu
 }
 
 pub(super) fn validate(session: &Session, files: &[PathBuf]) -> Result<(), Failure> {
-    let sources = read(files)?;
+    let (sources, old_variables) = read_with_old_variables(files)?;
     let files = sources.len();
     let impossible = impossible_steps(&sources, &BTreeMap::new());
     let query = Query::Preview { sources: sources.clone() };
     let (problems, more) = match session.ask_for::<PreviewView>(query) {
-        Ok(preview) => (preview.problems, preview.more_problems),
+        Ok(preview) => {
+            let old = in_changed_documents(old_variables, &preview);
+            ([preview.problems, old].concat(), preview.more_problems)
+        }
         Err(failure)
             if failure.exit_code == Exit::Unavailable
                 || session.is_remote() && failure.exit_code == Exit::NotAllowed =>
@@ -331,10 +346,16 @@ pub(super) fn history_row(row: &RevisionRow) -> Vec<Cell> {
 }
 
 pub(super) fn read(paths: &[PathBuf]) -> Result<Vec<Source>, Failure> {
+    Ok(read_with_old_variables(paths)?.0)
+}
+
+fn read_with_old_variables(
+    paths: &[PathBuf],
+) -> Result<(Vec<Source>, Vec<OldVariableUse>), Failure> {
     let files = read_files(paths)?;
     files.note().inspect(|note| format::message(note));
     let sent = |Source { file, text }| Source { file, text: without_crontab_lines(&text) };
-    Ok(files.sources.into_iter().map(sent).collect())
+    Ok((files.sources.into_iter().map(sent).collect(), files.old_variables))
 }
 
 pub(super) fn read_files(paths: &[PathBuf]) -> Result<DocumentFiles, Failure> {

@@ -68,6 +68,7 @@ mod new_records;
 mod nginx;
 mod notices;
 mod old_copies;
+mod old_variables;
 mod onboarding;
 mod operators;
 mod own_host;

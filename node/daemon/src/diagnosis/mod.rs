@@ -17,6 +17,7 @@ use protocol::{
         protection::{Weakness, WeaknessKind},
     },
     codec,
+    old_variables::OldVariableUse,
     types::id::PeerId,
 };
 use std::{
@@ -77,6 +78,11 @@ fn silent_places(ledger: &protocol::ledger::Ledger) -> Option<Finding> {
     )))
 }
 
+fn old_variable(OldVariableUse { key, variable, .. }: OldVariableUse) -> Finding {
+    let summary = format!("{key} names the old variable {}: {}", variable.old, variable.advice());
+    Area::Versions.warning(summary, format!("hearten document show {}", word(key.to_string())))
+}
+
 pub(crate) async fn diagnose(daemon: &Daemon) -> Vec<Finding> {
     let (mut findings, notifiers) = tokio::join!(hosts(daemon), notifiers::diagnose(daemon));
     findings.extend(notifiers);
@@ -105,6 +111,8 @@ pub(crate) async fn diagnose(daemon: &Daemon) -> Vec<Finding> {
         pending.map(|warning| Area::Versions.problem(warning, old_recipes::INCIDENT_REMEDY)),
     );
     findings.extend(recipe_versions(daemon).await);
+    let old_variables = OldVariableUse::in_ledger(daemon.agent().ledger());
+    findings.extend(old_variables.into_iter().map(old_variable));
     let round_trip = daemon.net().longest_round_trip();
     if round_trip > LONG_ROUND_TRIP {
         let summary = format!(
