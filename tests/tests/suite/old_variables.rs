@@ -55,8 +55,9 @@ fn script_in_a_file_gets_the_old_variable() -> Result<()> {
 #[test]
 fn agent_does_not_start_if_it_is_asked_for_the_old_values() -> Result<()> {
     let mut mesh = Mesh::of(&[""])?;
-    mesh[0].stop()?;
-    mesh[0].spawn(&["run"], &[("HEARTEN_COMPAT", "1")])?;
-    ensure!(mesh[0].ended()? != 0 && mesh[0].logged("HEARTEN_COMPAT=1 is no longer") > 0);
-    mesh[0].start_with(&["run"], &[("HEARTEN_COMPAT", "0")])
+    let host = &mut mesh.hosts[0];
+    host.stop()?;
+    host.spawn(&["run"], &[("HEARTEN_COMPAT", "1")])?;
+    ensure!(host.ended()? != 0 && host.logged("HEARTEN_COMPAT=1 is no longer") > 0);
+    host.start_with(&["run"], &[("HEARTEN_COMPAT", "0")])
 }
