@@ -3,8 +3,11 @@
 //! Every file and body that a user writes goes through [`decode`] or [`decode_lossy`]. So the byte
 //! order mark, UTF-16 and the line ends of other systems are handled once. Documents are decoded
 //! before they are signed: the ledger sees only the result.
+//!
+//! `UTF_8.decode` reads UTF-16 too, if a byte order mark names it.
 
-use std::borrow::Cow;
+use encoding_rs::{UTF_8, WINDOWS_1252};
+use std::{borrow::Cow, char::REPLACEMENT_CHARACTER};
 
 const BYTE_ORDER_MARK: char = '\u{feff}';
 
@@ -28,34 +31,34 @@ pub fn decode(bytes: &[u8]) -> Result<String, NotText> {
     if bytes.iter().take(2).any(|byte| *byte == 0) {
         return Err(NotText { line: 1 });
     }
-    let (text, invalid_at) = cleaned(bytes);
-    invalid_at.map_or(Ok(()), |offset| Err(NotText { line: line_at(&text, offset) }))?;
+    let (text, _, has_errors) = UTF_8.decode(bytes);
+    let text = cleaned(&text);
+    if has_errors {
+        let offset = text.find(REPLACEMENT_CHARACTER).unwrap_or(0);
+        return Err(NotText { line: line_at(&text, offset) });
+    }
     Ok(text)
 }
 
 /// Like [`decode`], but replaces invalid bytes. An alert must not be lost because of one letter.
 pub fn decode_lossy(bytes: &[u8]) -> String {
-    cleaned(bytes).0
+    cleaned(&UTF_8.decode(bytes).0)
 }
 
 /// For the output of programs and servers. Its line ends stay, and bytes that are not UTF-8 are read
 /// as Windows-1252, as browsers do.
 pub fn decode_output(bytes: &[u8]) -> String {
-    const FROM_128: &str = "€�‚ƒ„…†‡ˆ‰Š‹Œ�Ž��‘’“”•–—˜™š›œ�žŸ";
-    let western = |byte: u8| {
-        let special = byte.checked_sub(128).and_then(|place| FROM_128.chars().nth(place.into()));
-        special.unwrap_or_else(|| byte.into())
-    };
     if has_utf16_mark(bytes) {
-        return characters(bytes)
-            .skip(1)
-            .map(|one| one.unwrap_or(char::REPLACEMENT_CHARACTER))
-            .collect();
+        return UTF_8.decode(bytes).0.into_owned();
     }
     let mut text = String::with_capacity(bytes.len());
     for chunk in bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes).utf8_chunks() {
         text.push_str(chunk.valid());
-        text.extend(chunk.invalid().iter().copied().map(western));
+        let (western, _) = WINDOWS_1252.decode_without_bom_handling(chunk.invalid());
+        // The five unassigned bytes would become characters that control a terminal.
+        text.extend(
+            western.chars().map(|c| if c.is_control() { REPLACEMENT_CHARACTER } else { c }),
+        );
     }
     text
 }
@@ -64,40 +67,19 @@ pub const fn has_utf16_mark(bytes: &[u8]) -> bool {
     matches!(bytes, [0xff, 0xfe, ..] | [0xfe, 0xff, ..])
 }
 
-/// Also returns the offset of the first character that was not valid.
-fn cleaned(bytes: &[u8]) -> (String, Option<usize>) {
-    let (mut text, mut invalid_at) = (String::with_capacity(bytes.len()), None);
-    let mut after_return = false;
-    for next in characters(bytes) {
+fn cleaned(decoded: &str) -> String {
+    let (mut text, mut after_return) = (String::with_capacity(decoded.len()), false);
+    for next in decoded.chars() {
         match next {
-            None => {
-                invalid_at.get_or_insert(text.len());
-                text.push(char::REPLACEMENT_CHARACTER);
-            }
-            Some('\n') if after_return => {}
-            Some('\r') => text.push('\n'),
+            '\n' if after_return => {}
+            '\r' => text.push('\n'),
             // Files that were joined have a mark in a later line.
-            Some(BYTE_ORDER_MARK) if text.is_empty() || text.ends_with('\n') => {}
-            Some(character) => text.push(character),
+            BYTE_ORDER_MARK if text.is_empty() || text.ends_with('\n') => {}
+            character => text.push(character),
         }
-        after_return = next == Some('\r');
+        after_return = next == '\r';
     }
-    (text, invalid_at)
-}
-
-fn characters(bytes: &[u8]) -> Box<dyn Iterator<Item = Option<char>> + '_> {
-    let unit: fn([u8; 2]) -> u16 = match bytes {
-        [0xff, 0xfe, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] => u16::from_be_bytes,
-        _ => {
-            return Box::new(bytes.utf8_chunks().flat_map(|chunk| {
-                chunk.valid().chars().map(Some).chain(chunk.invalid().first().map(|_| None))
-            }));
-        }
-    };
-    let (pairs, rest) = bytes.as_chunks();
-    let characters = char::decode_utf16(pairs.iter().copied().map(unit)).map(Result::ok);
-    Box::new(characters.chain(rest.iter().map(|_| None)))
+    text
 }
 
 /// The number of the line with this byte, counted from 1.
@@ -169,6 +151,17 @@ mod tests {
         assert_eq!(decode(b"a\0b\0"), Err(NotText { line: 1 }));
         assert_eq!(decode_lossy(b"f\xfcr"), "f\u{fffd}r");
         assert_eq!(decode_output(b"f\xfcr \x80\x9f \xc3\xbc\r\n"), "für €Ÿ ü\r\n");
+    }
+
+    #[test]
+    fn half_of_a_utf16_character_is_invalid() {
+        assert_eq!(decode(b"\xff\xfea\0\n\0\x3d\xd8b\0"), Err(NotText { line: 2 }));
+        assert_eq!(decode_output(b"\xfe\xff\0a\0\r\0"), "a\r\u{fffd}");
+    }
+
+    #[test]
+    fn unassigned_bytes_do_not_become_control_characters() {
+        assert_eq!(decode_output(b"\x81\x8d\x8f\x90\x9d"), "\u{fffd}".repeat(5));
     }
 
     #[test]
