@@ -2,7 +2,10 @@
 
 use super::{
     arguments::common::Shown,
-    format::{Color, Text, table::one_line},
+    format::{
+        Color, Text,
+        table::{one_line, padded},
+    },
     session::Session,
 };
 use node_api::views::check_history::short;
@@ -18,6 +21,7 @@ use protocol::{
         verdict::Verdict,
     },
 };
+use unicode_width::UnicodeWidthStr;
 
 /// With its margins, a strip fits into 80 columns.
 const COLUMNS_MAX: u64 = 61;
@@ -110,10 +114,10 @@ fn draw(view: &CheckHistoryView, columns: Columns) -> Text {
         for result in results {
             let name =
                 result.name.item().map_or(host.clone(), |item| one_line(&format!("{host} {item}")));
-            let before = if name.chars().count() > MARGIN {
+            let before = if name.width() > MARGIN {
                 format!("{name}\n{:MARGIN$}", "")
             } else {
-                format!("{name:MARGIN$}")
+                padded(&name, MARGIN)
             };
             text.push_str(&format!("{before} "));
             columns.draw_verdicts(&mut text, &result.verdicts);

@@ -2,6 +2,7 @@
 
 use super::Text;
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
+use unicode_width::UnicodeWidthStr;
 
 /// Longer lines are hard to read.
 pub(in crate::cli) const WIDTH_MAX: usize = 100;
@@ -109,7 +110,7 @@ impl Page {
         let table = super::table::aligned(&self.rows);
         let mut rows = std::mem::take(&mut self.rows).into_iter();
         let headings = rows.next().unwrap_or_default();
-        if table.lines().all(|line| line.chars().count() <= self.width) {
+        if table.lines().all(|line| line.width() <= self.width) {
             let (first, rest) = table.split_at(table.find('\n').unwrap_or(0));
             self.text.push_styled(super::BOLD, first);
             return self.text.push_str(rest);

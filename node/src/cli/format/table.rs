@@ -4,6 +4,7 @@ use protocol::types::internal::text_order::in_order;
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::io::IsTerminal;
+use unicode_width::UnicodeWidthStr;
 
 /// A value with its name, which is also the heading of its column.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -55,20 +56,32 @@ pub(in crate::cli) fn of(rows: impl IntoIterator<Item = Vec<Cell>>, empty: &str)
 pub(super) fn aligned(lines: &[Vec<String>]) -> String {
     let width = |column: usize| {
         let cells = lines.iter().filter_map(|line| line.get(column));
-        cells.map(|cell| cell.chars().count()).max().unwrap_or(0)
+        cells.map(|cell| cell.width()).max().unwrap_or(0)
     };
     let widths: Vec<usize> = (0..lines.first().map_or(0, Vec::len)).map(width).collect();
     let line = |line: &Vec<String>| {
-        let cells = line.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}  "));
+        let cells = line.iter().zip(&widths).map(|(cell, width)| padded(cell, width + 2));
         cells.collect::<String>().trim_end().to_owned() + "\n"
     };
     lines.iter().map(line).collect()
 }
 
+/// Appends spaces up to this many columns of a terminal. `format!` would count characters.
+pub(in crate::cli) fn padded(text: &str, columns: usize) -> String {
+    text.to_owned() + &" ".repeat(columns.saturating_sub(text.width()))
+}
+
+/// The beginning that fits into this many columns of a terminal.
+pub(in crate::cli) fn clipped(text: &str, columns: usize) -> String {
+    let ends = text.char_indices().map(|(at, character)| at + character.len_utf8());
+    let fitting = ends.map(|end| &text[..end]).take_while(|start| start.width() <= columns);
+    fitting.last().unwrap_or_default().to_owned()
+}
+
 /// One line for each cell that has a value.
 pub(in crate::cli) fn lines(cells: Vec<Cell>) -> String {
     let filled = cells.into_iter().filter(|cell| cell.text != "-");
-    filled.map(|Cell { name, text }| format!("{name:<14} {text}\n")).collect()
+    filled.map(|Cell { name, text }| format!("{} {text}\n", padded(&name, 14))).collect()
 }
 
 /// A table with a note below each row.
@@ -136,9 +149,9 @@ pub(in crate::cli) fn flowed(
 ) -> String {
     let text = for_a_person(text);
     let Some(width) = width else { return format!("{first}{text}\n") };
-    let (mut shown, mut column) = (first.to_owned(), first.chars().count());
+    let (mut shown, mut column) = (first.to_owned(), first.width());
     for (place, word) in unbreakable_parts(&text).into_iter().enumerate() {
-        let (length, mut gap) = (word.chars().count(), usize::from(place > 0));
+        let (length, mut gap) = (word.width(), usize::from(place > 0));
         if column > 0 && column + gap + length > width {
             shown.push('\n');
             (column, gap) = (0, margin.min(width.saturating_sub(length)));
@@ -170,7 +183,7 @@ pub(in crate::cli) fn narrow(rows: impl IntoIterator<Item = Vec<Cell>>, empty: &
     let mut rows = Vec::from_iter(rows);
     loop {
         let table = of(rows.clone(), empty);
-        let is_too_wide = table.lines().any(|line| line.chars().count() > COLUMNS);
+        let is_too_wide = table.lines().any(|line| line.width() > COLUMNS);
         if !is_too_wide || rows.iter().all(|row| row.len() == 1) {
             return table;
         }
@@ -209,6 +222,16 @@ mod tests {
         );
         assert_eq!(of([], "no hosts"), "no hosts\n");
         assert_eq!(lines(jobs[1][..3].to_vec()), "name           db\nschedule       5m\n");
+    }
+
+    #[test]
+    fn wide_characters_take_two_columns_and_accents_none() {
+        let rows = ["東京都", "e\u{301}", "🔥"].map(|name| cells!(name = name, up = true));
+        assert_eq!(of(rows, ""), "NAME    UP\n東京都  yes\ne\u{301}       yes\n🔥      yes\n");
+        let wide = cells!(name = "東".repeat(38), up = true);
+        assert_eq!(narrow([wide], ""), format!("NAME\n{}\n", "東".repeat(38)));
+        assert_eq!(clipped("a東京", 4), "a東");
+        assert_eq!(flowed("東京 大阪", "", 0, Some(8)), "東京\n大阪\n");
     }
 
     #[test]

@@ -32,8 +32,7 @@ impl Screen {
         let mut lines = body(room);
         lines.resize(room, (Attribute::Reset, String::new()));
         for (row, (style, text)) in (0..height).zip(lines.into_iter().chain(footer)) {
-            let text: String =
-                table::indented(&text, "").trim_end().chars().take(width.into()).collect();
+            let text = table::clipped(table::indented(&text, "").trim_end(), width.into());
             queue!(self.0, MoveTo(0, row), Clear(ClearType::CurrentLine), SetAttribute(style))?;
             queue!(self.0, Print(text), SetAttribute(Attribute::Reset))?;
         }
