@@ -10,10 +10,12 @@ use procfs_core::{
 use serde::Serialize;
 use std::{
     collections::{BTreeMap, BTreeSet},
+    ffi::OsStr,
     fs,
     io::{self, BufRead, Read},
     net::SocketAddr,
-    path::Path,
+    os::unix::ffi::OsStrExt,
+    path::{Path, PathBuf},
 };
 
 /// Further sockets are left out, because a plugin could not handle them all.
@@ -143,15 +145,12 @@ impl Connections {
 
 /// The inodes of the Unix sockets with this path.
 pub(crate) fn bound_to(proc: &Path, path: &Path) -> Vec<u64> {
-    let table = fs::read(proc.join("net/unix")).unwrap_or_default();
     let real = fs::canonicalize(path).ok();
-    let inode = |line: &str| {
-        let mut fields = line.split_ascii_whitespace().skip(6);
-        let (inode, bound) = (fields.next()?, Path::new(renamed(fields.next()?)));
-        let is_same = bound.file_name() == path.file_name() && fs::canonicalize(bound).ok() == real;
-        inode.parse().ok().filter(|_| is_same)
+    let is_same = |one: &UnixSocket| {
+        let bound = renamed(&one.path);
+        bound.file_name() == path.file_name() && fs::canonicalize(bound).ok() == real
     };
-    String::from_utf8_lossy(&table).lines().filter_map(inode).collect()
+    unix_sockets(proc).into_iter().filter(is_same).map(|one| one.inode).collect()
 }
 
 /// The Unix sockets with a path that accept connections, by their inodes.
@@ -164,7 +163,7 @@ pub(crate) fn listening_paths(proc: &Path) -> BTreeMap<u64, String> {
 
 /// Where the socket that was bound to this path is now. `/var/run` is a link to `/run`.
 pub(crate) fn real_path(path: &str) -> Option<String> {
-    fs::canonicalize(renamed(path)).ok()?.into_os_string().into_string().ok()
+    fs::canonicalize(renamed(Path::new(path))).ok()?.into_os_string().into_string().ok()
 }
 
 /// By the inode of each listening socket: its TCP address, and the connections that it has not accepted yet.
@@ -181,27 +180,37 @@ pub(crate) fn queues(proc: &Path) -> Queues {
 
 /// Like [`listening_paths`], with the path that each socket had at first.
 pub(crate) fn bound_paths(proc: &Path) -> BTreeMap<u64, String> {
-    const ACCEPTS: &str = "00010000";
-    let table = fs::read(proc.join("net/unix")).unwrap_or_default();
-    let listening = |line: &str| {
-        let [_, _, _, ACCEPTS, _, _, inode, path] =
-            line.split_ascii_whitespace().collect::<Vec<_>>()[..]
-        else {
-            return None;
-        };
-        Some((inode.parse().ok()?, path.to_owned())).filter(|_| path.starts_with('/'))
-    };
-    String::from_utf8_lossy(&table).lines().filter_map(listening).collect()
+    let all = unix_sockets(proc).into_iter().filter(|one| one.listens && one.path.is_absolute());
+    all.map(|one| (one.inode, one.path.to_string_lossy().into_owned())).collect()
 }
 
 /// The inodes of the Unix sockets that have a path.
 pub(crate) fn with_path(proc: &Path) -> Vec<u64> {
+    unix_sockets(proc).into_iter().map(|one| one.inode).collect()
+}
+
+struct UnixSocket {
+    inode: u64,
+    listens: bool,
+    /// An abstract name begins with `@`.
+    path: PathBuf,
+}
+
+/// The Unix sockets that are bound. The path is the rest of a line, and may have spaces.
+fn unix_sockets(proc: &Path) -> Vec<UnixSocket> {
+    const ACCEPTS: &[u8] = b"00010000";
     let table = fs::read(proc.join("net/unix")).unwrap_or_default();
-    let bound = |line: &str| {
-        let mut fields = line.split_ascii_whitespace().skip(6);
-        fields.next()?.parse().ok().filter(|_| fields.next().is_some())
+    let bound = |mut rest: &[u8]| {
+        let mut fields = [b"".as_slice(); 7];
+        for field in &mut fields {
+            let mut parts = rest.trim_ascii_start().splitn(2, |byte| *byte == b' ');
+            (*field, rest) = (parts.next()?, parts.next()?);
+        }
+        let [_, _, _, flags, _, _, inode] = fields;
+        let inode = str::from_utf8(inode).ok()?.parse().ok()?;
+        Some(UnixSocket { inode, listens: flags == ACCEPTS, path: OsStr::from_bytes(rest).into() })
     };
-    String::from_utf8_lossy(&table).lines().filter_map(bound).collect()
+    table.split(|byte| *byte == b'\n').filter_map(bound).collect()
 }
 
 /// Whether a process has a socket that is bound to an address or a path.
@@ -225,8 +234,10 @@ pub(crate) fn inode_of(target: &Path) -> Option<u64> {
 }
 
 /// HAProxy binds `NAME.PID.tmp`, and renames it.
-fn renamed(path: &str) -> &str {
-    path.strip_suffix(".tmp").and_then(|path| Some(path.rsplit_once('.')?.0)).unwrap_or(path)
+fn renamed(path: &Path) -> PathBuf {
+    let with_pid = path.with_extension("");
+    let is_temporary = path.extension() == Some("tmp".as_ref()) && with_pid.extension().is_some();
+    if is_temporary { with_pid.with_extension("") } else { path.to_owned() }
 }
 
 /// Whether a process has one of these sockets open.
@@ -256,5 +267,27 @@ fn socket(protocol: &'static str, entry: &TcpNetEntry) -> Socket {
         state: if protocol == "udp" { "open" } else { state },
         uid: entry.uid,
         inode: entry.inode,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::os::unix::net::UnixListener;
+
+    #[test]
+    fn path_of_a_unix_socket_may_have_any_name() {
+        let (folder, proc) = (tempfile::tempdir().unwrap(), Path::new("/proc/self"));
+        let names: [(&[u8], &[u8]); 3] =
+            [(b"my  app", b"my  app"), (b"f\xfcr", b"f\xfcr"), (b"a.sock.12.tmp", b"a.sock")];
+        for (first, last) in names {
+            let [first, last] = [first, last].map(|it| folder.path().join(OsStr::from_bytes(it)));
+            let _listener = UnixListener::bind(&first).unwrap();
+            fs::rename(&first, &last).unwrap();
+            // The table can miss a socket while other tests close theirs.
+            assert!((0..100).any(|_| !bound_to(proc, &last).is_empty()), "{last:?}");
+            let is_listed = || bound_paths(proc).values().any(|it| *it == first.to_string_lossy());
+            assert!((0..100).any(|_| is_listed()), "{first:?}");
+        }
     }
 }
