@@ -3,27 +3,13 @@
 //! It uses sock_diag(7), which finds one socket in constant time. Some sandboxes only have the table
 //! in `/proc`, which takes milliseconds to read.
 
-use rustix::net::{AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType, netlink};
-use std::{
-    io,
-    net::{IpAddr, SocketAddr},
-};
+use node_disk::blocking::run_blocking;
+use node_host::system::{socket_diagnostics::tcp_socket, sockets};
+use std::net::SocketAddr;
 use tokio::net::TcpStream;
 
-const SOCK_DIAG_BY_FAMILY: u16 = 20;
-const NLM_F_REQUEST: u16 = 1;
-const IPPROTO_TCP: u8 = 6;
-
-/// The size of `nlmsghdr` and `inet_diag_req_v2`.
-const REQUEST_BYTES: u32 = 72;
-
-/// Where an answer has the fields of `inet_diag_msg`.
-const STATE_AT: usize = 17;
-const UID_AT: usize = 80;
-const INODE_AT: usize = 84;
-
-/// A client that can receive an answer is in `ESTABLISHED`, `FIN_WAIT1` or `FIN_WAIT2`.
-const CONNECTED: [u8; 3] = [1, 4, 5];
+/// The states of a client that can receive an answer.
+const CONNECTED: [&str; 3] = ["established", "fin_wait_1", "fin_wait_2"];
 
 pub(super) fn is_privileged(user: u32) -> bool {
     user == 0 || user == rustix::process::geteuid().as_raw()
@@ -48,8 +34,8 @@ pub(super) enum UserLookup {
 impl UserLookup {
     /// Uses netlink if it finds the listening socket itself.
     pub(super) fn for_listener(address: SocketAddr) -> Self {
-        let found = ask_kernel(address, SocketAddr::new(address.ip(), 0));
-        if matches!(found, Ok(Some(_))) { Self::Netlink } else { Self::Proc }
+        let found = tcp_socket(address, SocketAddr::new(address.ip(), 0));
+        if found.is_some() { Self::Netlink } else { Self::Proc }
     }
 
     /// `None` if the client is on another host, or has already closed its socket.
@@ -57,84 +43,17 @@ impl UserLookup {
         let [client, server] = [stream.peer_addr().ok()?, stream.local_addr().ok()?]
             .map(|address| SocketAddr::new(address.ip().to_canonical(), address.port()));
         let socket = match self {
-            Self::Netlink => ask_kernel(client, server).ok()??,
-            Self::Proc if client.ip().is_loopback() => read_table(client, server).await?,
+            Self::Netlink => tcp_socket(client, server)?,
+            Self::Proc if client.ip().is_loopback() => {
+                run_blocking(move || sockets::in_table(client, server)).await.ok()??
+            }
             Self::Proc => return None,
         };
         // A closed socket has no inode, and is listed as root's. After a reset, another user can have
         // the same port.
         let is_open = socket.inode != 0 && stream.peer_addr().is_ok();
-        (is_open && CONNECTED.contains(&socket.state)).then_some(socket.user)
+        (is_open && CONNECTED.contains(&socket.state)).then_some(socket.uid)
     }
-}
-
-struct Socket {
-    state: u8,
-    user: u32,
-    inode: u32,
-}
-
-fn ask_kernel(local: SocketAddr, remote: SocketAddr) -> io::Result<Option<Socket>> {
-    let family = if local.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
-    let padded = |address: SocketAddr| match address.ip() {
-        IpAddr::V4(ip) => (u128::from(ip.to_bits()) << 96).to_be_bytes(),
-        IpAddr::V6(ip) => ip.octets(),
-    };
-    let (sequence_and_port, all_states, any_interface, no_cookie) =
-        ([0; 8], [0xff; 4], [0; 4], [0xff; 8]);
-    let request = [
-        REQUEST_BYTES.to_ne_bytes().as_slice(),
-        &SOCK_DIAG_BY_FAMILY.to_ne_bytes(),
-        &NLM_F_REQUEST.to_ne_bytes(),
-        &sequence_and_port,
-        &[family.as_raw().to_le_bytes()[0], IPPROTO_TCP, 0, 0],
-        &all_states,
-        &local.port().to_be_bytes(),
-        &remote.port().to_be_bytes(),
-        &padded(local),
-        &padded(remote),
-        &any_interface,
-        &no_cookie,
-    ]
-    .concat();
-    // The kernel answers before `send` returns.
-    let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
-    let kernel = rustix::net::socket_with(
-        AddressFamily::NETLINK,
-        SocketType::DGRAM,
-        flags,
-        Some(netlink::SOCK_DIAG),
-    )?;
-    rustix::net::send(&kernel, &request, SendFlags::empty())?;
-    let mut answer = [0; INODE_AT + 4];
-    rustix::net::recv(&kernel, &mut answer[..], RecvFlags::empty())?;
-    let number = |at: usize| u32::from_ne_bytes(answer.as_chunks().0[at / 4]);
-    let socket = Socket { state: answer[STATE_AT], user: number(UID_AT), inode: number(INODE_AT) };
-    Ok((answer[4..6] == SOCK_DIAG_BY_FAMILY.to_ne_bytes()).then_some(socket))
-}
-
-async fn read_table(client: SocketAddr, server: SocketAddr) -> Option<Socket> {
-    let path = if server.is_ipv4() { "/proc/net/tcp" } else { "/proc/net/tcp6" };
-    let (table, wanted) =
-        (tokio::fs::read_to_string(path).await.ok()?, [client, server].map(listed));
-    table.lines().find_map(|line| match line.split_whitespace().collect::<Vec<_>>()[..] {
-        [_, from, to, state, _, _, _, user, _, inode, ..] if [from, to] == wanted => Some(Socket {
-            state: u8::from_str_radix(state, 16).ok()?,
-            user: user.parse().ok()?,
-            inode: inode.parse().ok()?,
-        }),
-        _ => None,
-    })
-}
-
-/// An address as the kernel prints it.
-fn listed(address: SocketAddr) -> String {
-    let bytes = match address.ip() {
-        IpAddr::V4(ip) => ip.octets().to_vec(),
-        IpAddr::V6(ip) => ip.octets().to_vec(),
-    };
-    let words = bytes.as_chunks().0.iter().map(|word| format!("{:08X}", u32::from_ne_bytes(*word)));
-    format!("{}:{:04X}", words.collect::<String>(), address.port())
 }
 
 #[cfg(test)]

@@ -22,7 +22,7 @@ pub mod processes;
 mod run_memory;
 pub(crate) mod service_memory;
 pub mod shortage;
-pub(crate) mod socket_diagnostics;
+pub mod socket_diagnostics;
 pub mod sockets;
 pub mod systemd_units;
 

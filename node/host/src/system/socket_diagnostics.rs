@@ -2,42 +2,24 @@
 //! table of all connections, which takes milliseconds even if it is empty.
 
 use super::sockets::Socket;
+use netlink_packet_core::{NLM_F_DUMP, NLM_F_REQUEST, NetlinkMessage, NetlinkPayload};
+use netlink_packet_sock_diag::{
+    AF_INET, AF_INET6, IPPROTO_TCP, SockDiagMessage, TCP_SYN_SENT,
+    inet::{ExtensionFlags, InetRequest, InetResponse, SocketId, StateFlags, nlas::Nla},
+    unix::{self, ShowFlags, UnixRequest},
+};
 use rustix::net::{
     AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType, netlink, recv, send, socket_with,
 };
-use std::{
-    io,
-    net::{IpAddr, SocketAddr},
-};
+use std::{io, net::SocketAddr};
 
-// See linux/netlink.h and linux/inet_diag.h.
-const SOCK_DIAG_BY_FAMILY: u16 = 20;
-const NLMSG_DONE: u16 = 3;
-const NLM_F_REQUEST_DUMP: u16 = 0x301;
-const AF_INET: u8 = 2;
-const AF_INET6: u8 = 10;
-const IPPROTO_TCP: u8 = 6;
-const TCP_LISTEN: u32 = 10;
-const HEADER_BYTES: usize = 16;
-
-// The offsets in `inet_diag_msg`.
-const PORT_AT: usize = 4;
-const ADDRESS_AT: usize = 8;
-const QUEUE_AT: usize = 56;
-const UID_AT: usize = 64;
-const INODE_AT: usize = 68;
-const REMOTE_PORT_AT: usize = 6;
-const REMOTE_AT: usize = 24;
-const ATTRIBUTES_AT: usize = 72;
-
-// The attribute with a `tcp_info`, and the offsets in it. See linux/tcp.h.
-const INET_DIAG_INFO: u16 = 2;
+// The offsets in `tcp_info`, see linux/tcp.h. The library's `TcpInfo` refuses the shorter one of
+// kernels before Linux 5.4.
 const SINCE_SENT_AT: usize = 44;
 const SINCE_RECEIVED_AT: usize = 52;
 const BYTES_ACKED_AT: usize = 120;
 const BYTES_RECEIVED_AT: usize = 128;
-const TCP_ESTABLISHED: u8 = 1;
-const TCP_SYN_SENT: u8 = 2;
+
 /// By their numbers in the kernel.
 pub(super) const STATES: [&str; 12] = [
     "unknown",
@@ -54,37 +36,59 @@ pub(super) const STATES: [&str; 12] = [
     "closing",
 ];
 
-// See linux/unix_diag.h. The length of the queue is the first attribute.
-const AF_UNIX: u8 = 1;
-const UDIAG_SHOW_RQLEN: u32 = 0x10;
-const UNIX_INODE_AT: usize = 4;
-const UNIX_QUEUE_AT: usize = 20;
+/// Matches each socket.
+const NO_COOKIE: [u8; 8] = [0xff; 8];
 
 /// The kernel sends no larger packet.
 const PACKET_BYTES_MAX: usize = 32 << 10;
 
 /// Each socket has the number of connections that it has not accepted yet.
 pub(super) fn listeners() -> io::Result<Vec<(Socket, u32)>> {
-    dump(
-        &[AF_INET, AF_INET6]
-            .map(|family| request([family, IPPROTO_TCP, 0], 1 << TCP_LISTEN, &[0; 48])),
-        socket_in,
-    )
+    dump_tcp(StateFlags::LISTEN, ExtensionFlags::empty(), |one| {
+        Some((socket_in(one), one.header.recv_queue))
+    })
 }
 
 /// The TCP sockets in any state.
 pub(super) fn tcp_sockets() -> io::Result<Vec<Socket>> {
-    let states = (1 << STATES.len()) - 1;
-    let ask = |family| request([family, IPPROTO_TCP, 0], states, &[0; 48]);
-    dump(&[AF_INET, AF_INET6].map(ask), |body| Some(socket_in(body)?.0))
+    dump_tcp(StateFlags::all(), ExtensionFlags::empty(), |one| Some(socket_in(one)))
+}
+
+/// Finds one TCP socket in constant time. Without such a connection, it is the one that listens
+/// on `local`.
+pub fn tcp_socket(local: SocketAddr, remote: SocketAddr) -> Option<Socket> {
+    let request = SockDiagMessage::InetRequest(InetRequest {
+        family: if local.is_ipv4() { AF_INET } else { AF_INET6 },
+        protocol: IPPROTO_TCP,
+        extensions: ExtensionFlags::empty(),
+        states: StateFlags::all(),
+        socket_id: SocketId {
+            source_address: local.ip(),
+            source_port: local.port(),
+            destination_address: remote.ip(),
+            destination_port: remote.port(),
+            interface_id: 0,
+            cookie: NO_COOKIE,
+        },
+    });
+    let found = ask([request], NLM_F_REQUEST, |answer| {
+        let SockDiagMessage::InetResponse(one) = answer else { return None };
+        Some(socket_in(&one))
+    });
+    found.ok()?.pop()
 }
 
 /// The queues of the Unix sockets that listen, by their inodes.
 pub(super) fn unix_listeners() -> io::Result<Vec<(u64, u32)>> {
-    let rest = [0, UDIAG_SHOW_RQLEN, 0, 0].map(u32::to_ne_bytes).concat();
-    dump(&[request([AF_UNIX, 0, 0], 1 << TCP_LISTEN, &rest)], |body| {
-        let number = |at| bytes_at(body, at).map(u32::from_ne_bytes);
-        Some((number(UNIX_INODE_AT)?.into(), number(UNIX_QUEUE_AT)?))
+    let request = SockDiagMessage::UnixRequest(UnixRequest {
+        state_flags: unix::StateFlags::LISTEN,
+        inode: 0,
+        show_flags: ShowFlags::RQLEN,
+        cookie: NO_COOKIE,
+    });
+    ask([request], NLM_F_REQUEST | NLM_F_DUMP, |answer| {
+        let SockDiagMessage::UnixResponse(one) = answer else { return None };
+        Some((one.header.inode.into(), one.number_of_pending_connection()?))
     })
 }
 
@@ -99,12 +103,9 @@ pub(crate) struct Traffic {
 
 /// The TCP connections that are open, or still connect.
 pub(crate) fn traffic() -> io::Result<Vec<(Socket, Traffic)>> {
-    let states = 1 << TCP_ESTABLISHED | 1 << TCP_SYN_SENT;
-    let ask = |family| request([family, IPPROTO_TCP, 1 << (INET_DIAG_INFO - 1)], states, &[0; 48]);
-    let all = dump(&[AF_INET, AF_INET6].map(ask), |body| {
-        Some(socket_in(body).map(|(socket, _)| socket).zip(traffic_in(body)))
-    })?;
-    Ok(all.into_iter().flatten().collect())
+    dump_tcp(StateFlags::ESTABLISHED | StateFlags::SYN_SENT, ExtensionFlags::INFO, |one| {
+        Some((socket_in(one), traffic_in(one)?))
+    })
 }
 
 /// The TCP connections that still connect, or that were the last to send, at least so many milliseconds ago.
@@ -114,21 +115,18 @@ pub(crate) fn unanswered(millis_min: u32) -> io::Result<Vec<Socket>> {
     Ok(all.map(|(socket, _)| socket).collect())
 }
 
-fn traffic_in(body: &[u8]) -> Option<Traffic> {
-    if *body.get(1)? == TCP_SYN_SENT {
+fn traffic_in(response: &InetResponse) -> Option<Traffic> {
+    if response.header.state == TCP_SYN_SENT {
         return Some(Traffic {
             since_sent: u32::MAX,
             since_received: u32::MAX,
             is_unanswered: true,
         });
     }
-    let mut rest = body.get(ATTRIBUTES_AT..)?;
-    while u16::from_ne_bytes(bytes_at(rest, 2)?) != INET_DIAG_INFO {
-        rest = rest.get(
-            usize::from(u16::from_ne_bytes(bytes_at(rest, 0)?)).max(4).next_multiple_of(4)..,
-        )?;
-    }
-    let info = rest.get(4..)?;
+    let info = response
+        .nlas
+        .iter()
+        .find_map(|it| if let Nla::TcpInfo(info) = it { Some(info) } else { None })?;
     let [sent, received] =
         [SINCE_SENT_AT, SINCE_RECEIVED_AT].map(|at| bytes_at(info, at).map(u32::from_ne_bytes));
     let [acked, got] =
@@ -138,7 +136,50 @@ fn traffic_in(body: &[u8]) -> Option<Traffic> {
     Some(Traffic { since_sent: sent?, since_received: received?, is_unanswered })
 }
 
-fn dump<T>(requests: &[Vec<u8>], read: fn(&[u8]) -> Option<T>) -> io::Result<Vec<T>> {
+fn bytes_at<const N: usize>(bytes: &[u8], at: usize) -> Option<[u8; N]> {
+    bytes.get(at..)?.first_chunk().copied()
+}
+
+fn socket_in(InetResponse { header, .. }: &InetResponse) -> Socket {
+    let id = &header.socket_id;
+    Socket {
+        protocol: "tcp",
+        local: SocketAddr::new(id.source_address, id.source_port),
+        remote: SocketAddr::new(id.destination_address, id.destination_port),
+        state: STATES.get(usize::from(header.state)).unwrap_or(&STATES[0]),
+        uid: header.uid,
+        inode: header.inode.into(),
+    }
+}
+
+fn dump_tcp<T>(
+    states: StateFlags,
+    extensions: ExtensionFlags,
+    read: fn(&InetResponse) -> Option<T>,
+) -> io::Result<Vec<T>> {
+    let families = [(AF_INET, SocketId::new_v4()), (AF_INET6, SocketId::new_v6())];
+    let requests = families.map(|(family, socket_id)| {
+        let (protocol, states, extensions) = (IPPROTO_TCP, states.clone(), extensions.clone());
+        SockDiagMessage::InetRequest(InetRequest {
+            family,
+            protocol,
+            extensions,
+            states,
+            socket_id,
+        })
+    });
+    ask(requests, NLM_F_REQUEST | NLM_F_DUMP, |answer| {
+        let SockDiagMessage::InetResponse(one) = answer else { return None };
+        read(&one)
+    })
+}
+
+/// Leaves out the answers for which `read` returns `None`.
+fn ask<T>(
+    requests: impl IntoIterator<Item = SockDiagMessage>,
+    flags: u16,
+    read: impl Fn(SockDiagMessage) -> Option<T>,
+) -> io::Result<Vec<T>> {
     let socket = socket_with(
         AddressFamily::NETLINK,
         SocketType::DGRAM,
@@ -146,74 +187,35 @@ fn dump<T>(requests: &[Vec<u8>], read: fn(&[u8]) -> Option<T>) -> io::Result<Vec
         Some(netlink::SOCK_DIAG),
     )?;
     let (mut all, mut packet) = (Vec::new(), vec![0; PACKET_BYTES_MAX]);
-    for request in requests {
-        send(&socket, request, SendFlags::empty())?;
+    'requests: for request in requests {
+        let mut request = NetlinkMessage::from(request);
+        request.header.flags = flags;
+        request.finalize();
+        request.serialize(&mut packet);
+        send(&socket, &packet[..request.buffer_len()], SendFlags::empty())?;
         loop {
             // The kernel writes each packet before a call returns, so there is nothing to wait for.
             let (length, _) = recv(&socket, &mut packet[..], RecvFlags::DONTWAIT)?;
-            if add_sockets(&packet[..length], read, &mut all).ok_or(io::ErrorKind::Unsupported)? {
+            let mut rest = &packet[..length];
+            while !rest.is_empty() {
+                let message = NetlinkMessage::deserialize(rest).map_err(io::Error::other)?;
+                let length = usize::try_from(message.header.length).map_err(io::Error::other)?;
+                rest = rest.get(length.next_multiple_of(4)..).unwrap_or_default();
+                if matches!(&message.payload, NetlinkPayload::Done(done) if done.code == 0) {
+                    continue 'requests;
+                }
+                let NetlinkPayload::InnerMessage(answer) = message.payload else {
+                    return Err(io::ErrorKind::Unsupported.into());
+                };
+                all.extend(read(answer));
+            }
+            // Only a dump ends with `Done`.
+            if flags & NLM_F_DUMP == 0 {
                 break;
             }
         }
     }
     Ok(all)
-}
-
-fn request([family, protocol, extensions]: [u8; 3], states: u32, rest: &[u8]) -> Vec<u8> {
-    let length = u32::try_from(HEADER_BYTES + 8 + rest.len()).unwrap_or(u32::MAX);
-    let parts: [&[u8]; 7] = [
-        &length.to_ne_bytes(),
-        &SOCK_DIAG_BY_FAMILY.to_ne_bytes(),
-        &NLM_F_REQUEST_DUMP.to_ne_bytes(),
-        &[0; 8],
-        &[family, protocol, extensions, 0],
-        &states.to_ne_bytes(),
-        rest,
-    ];
-    parts.concat()
-}
-
-fn bytes_at<const N: usize>(bytes: &[u8], at: usize) -> Option<[u8; N]> {
-    bytes.get(at..)?.first_chunk().copied()
-}
-
-/// Returns whether this was the last packet, or `None` for an error.
-fn add_sockets<T>(
-    mut packet: &[u8],
-    read: fn(&[u8]) -> Option<T>,
-    all: &mut Vec<T>,
-) -> Option<bool> {
-    while !packet.is_empty() {
-        let length = usize::try_from(u32::from_ne_bytes(bytes_at(packet, 0)?)).ok()?;
-        let body = packet.get(HEADER_BYTES..length)?;
-        match u16::from_ne_bytes(bytes_at(packet, 4)?) {
-            SOCK_DIAG_BY_FAMILY => all.push(read(body)?),
-            NLMSG_DONE if bytes_at(body, 0)? == [0; 4] => return Some(true),
-            _ => return None,
-        }
-        packet = packet.get(length.next_multiple_of(4)..).unwrap_or_default();
-    }
-    Some(false)
-}
-
-fn socket_in(body: &[u8]) -> Option<(Socket, u32)> {
-    let number = |at| bytes_at(body, at).map(u32::from_ne_bytes);
-    let address = |ip_at, port_at| {
-        let ip: IpAddr = match *body.first()? {
-            AF_INET => bytes_at::<4>(body, ip_at)?.into(),
-            _ => bytes_at::<16>(body, ip_at)?.into(),
-        };
-        Some(SocketAddr::new(ip, u16::from_be_bytes(bytes_at(body, port_at)?)))
-    };
-    let socket = Socket {
-        protocol: "tcp",
-        local: address(ADDRESS_AT, PORT_AT)?,
-        remote: address(REMOTE_AT, REMOTE_PORT_AT)?,
-        state: STATES.get(usize::from(*body.get(1)?)).unwrap_or(&STATES[0]),
-        uid: number(UID_AT)?,
-        inode: number(INODE_AT)?.into(),
-    };
-    Some((socket, number(QUEUE_AT)?))
 }
 
 #[cfg(test)]
@@ -237,6 +239,21 @@ mod tests {
         for (mut side, waits) in [(&client, true), (&accepted, false)] {
             io::Write::write_all(&mut side, b"text").unwrap();
             assert!(becomes(waits));
+        }
+    }
+
+    #[test]
+    fn one_socket_is_found_by_its_addresses() {
+        // A host may have no IPv6.
+        for server in ["127.0.0.1:0", "[::1]:0"].into_iter().flat_map(TcpListener::bind) {
+            let address = server.local_addr().unwrap();
+            let client = TcpStream::connect(address).unwrap();
+            let (own, nobody) = (client.local_addr().unwrap(), SocketAddr::new(address.ip(), 0));
+            let found = tcp_socket(own, address).unwrap();
+            assert_eq!((found.local, found.remote, found.state), (own, address, "established"));
+            assert_eq!(found.uid, rustix::process::geteuid().as_raw());
+            assert_eq!(tcp_socket(address, nobody).unwrap().state, "listen");
+            assert_eq!(tcp_socket(nobody, address), None);
         }
     }
 

@@ -60,6 +60,14 @@ pub(crate) fn connections() -> Result<Vec<Socket>, String> {
         .map_err(|error| format!("the connections are not known: {error}"))
 }
 
+/// Finds one TCP connection in the kernel's table, which takes milliseconds to read.
+pub fn in_table(local: SocketAddr, remote: SocketAddr) -> Option<Socket> {
+    let table =
+        fs::read_to_string(if local.is_ipv4() { "/proc/net/tcp" } else { "/proc/net/tcp6" });
+    let is_wanted = |it: &TcpNetEntry| (it.local_address, it.remote_address) == (local, remote);
+    table.ok()?.lines().filter_map(entry).find(is_wanted).map(|entry| socket("tcp", &entry))
+}
+
 /// Maps the inode of each socket to its processes, `PID/NAME`, as far as this user may see them.
 pub(crate) fn holders(proc: &Path) -> BTreeMap<u64, String> {
     let mut holders: BTreeMap<u64, String> = BTreeMap::new();
