@@ -16,7 +16,7 @@ use node_disk::blocking::run_blocking;
 use openraft::error::{ClientWriteError, ForwardToLeader, InitializeError, RaftError};
 use parking_lot::Mutex;
 use protocol_ledger::{Ledger, outcome::Outcome};
-use protocol_records::{Entry, Position, internal::AnyEntry};
+use protocol_records::{Entry, Position};
 use protocol_types::{
     codec,
     id::{PeerId, RaftId},
@@ -190,26 +190,16 @@ impl Consensus {
         }
     }
 
-    #[deprecated = "use `bootstrap`"]
-    pub async fn found(&self) -> Result<(), FoundError> {
-        self.bootstrap().await
-    }
-
     /// Proposes an entry and waits until it is committed and applied on this peer.
     ///
     /// # Errors
     /// Returns a [`ProposeError`]. After [`ProposeError::Unknown`], the entry may still be
     /// committed.
     pub async fn propose(&self, entry: Entry) -> Result<(Position, Outcome), ProposeError> {
-        self.propose_any(entry.into()).await
-    }
-
-    /// Like [`Self::propose`], for an entry of any format.
-    #[doc(hidden)]
-    pub async fn propose_any(&self, entry: AnyEntry) -> Result<(Position, Outcome), ProposeError> {
         let inner = &self.inner;
         // Callers check this first. An older host could never read past such an entry.
         entry
+            .record
             .check_format(self.ledger().format())
             .map_err(|refusal| ProposeError::Fatal(refusal.to_string()))?;
         let bytes = codec::encode(&entry).len();
@@ -278,7 +268,6 @@ impl Consensus {
     }
 
     /// Whether a write of the store has failed for lack of space since it was opened.
-    #[doc(hidden)]
     pub fn has_met_full_disk(&self) -> bool {
         self.inner.full_disk.has_happened()
     }
@@ -286,11 +275,6 @@ impl Consensus {
     /// Returns a receiver with the group's current status, which is updated on every change.
     pub fn status(&self) -> watch::Receiver<GroupStatus> {
         self.inner.status.clone()
-    }
-
-    #[deprecated = "use `status`"]
-    pub fn standing(&self) -> watch::Receiver<GroupStatus> {
-        self.status()
     }
 
     /// Returns the current ledger without copying it. Drop it soon: while a reader holds it,

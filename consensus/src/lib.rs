@@ -20,8 +20,6 @@ mod delays;
 mod disk_hook;
 mod election;
 mod fuzz_targets;
-#[doc(hidden)]
-pub mod internal;
 mod ledger_readers;
 mod log_subscription;
 mod majority;
@@ -40,10 +38,9 @@ mod transport;
 
 pub use crate::consensus::{Consensus, FoundError, ProposeError};
 pub use disk_hook::Disk;
-#[doc(hidden)]
 pub use fuzz_targets::MESSAGES;
 pub use ledger_readers::wait_for_readers;
-pub use log_subscription::{Feed, FeedItem, SharedFeedItem};
+pub use log_subscription::{Feed, FeedItem};
 pub use membership_change::{ChangeError, MemberChange};
 pub use node_disk::blocking::{run_blocking, run_blocking_inline};
 pub use options::Options;

@@ -5,7 +5,6 @@
 //! for a subscriber, it gets a snapshot of the ledger and continues from there.
 
 use crate::{
-    internal::AnyFeedItem,
     raft_types::{LogEntry, State, position},
     store::log::Log,
 };
@@ -17,7 +16,7 @@ use node_disk::blocking::run_blocking;
 use openraft::EntryPayload;
 use parking_lot::Mutex;
 use protocol_records::{Entry, Position};
-use protocol_types::{codec, internal::envelope::Envelope};
+use protocol_types::codec;
 use std::{collections::VecDeque, sync::Arc};
 use tokio::sync::watch;
 
@@ -25,27 +24,12 @@ use tokio::sync::watch;
 const AHEAD_BYTES: usize = 256 << 10;
 const AHEAD_ENTRIES: u64 = 256;
 
-#[expect(clippy::large_enum_variant, reason = "almost all items are of the large variant")]
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum FeedItem {
-    /// Replace the ledger by this one: the entries before it are no longer in the log.
-    Snapshot {
-        /// The [`Ledger`](protocol_ledger::Ledger), encoded by [`codec`].
-        ledger: Vec<u8>,
-        /// The last log position that this ledger has applied.
-        position: Position,
-    },
-    Committed {
-        position: Position,
-        /// The entry, or `None` for Raft's internal entries, which the ledger skips.
-        entry: Option<Entry>,
-    },
-}
-
-/// Like [`FeedItem`], but all subscribers share the bytes of a snapshot.
 #[derive(Debug, Clone)]
-pub enum SharedFeedItem {
+pub enum FeedItem {
+    /// Replace the ledger by this encoded one: the entries up to its position are no longer in the log.
+    /// All subscribers share the bytes.
     Snapshot(Position, Arc<Vec<u8>>),
+    /// `None` stands for an entry of Raft itself, which the ledger skips.
     Committed(Position, Option<Box<Entry>>),
 }
 
@@ -77,53 +61,17 @@ impl Feed {
         Self { log, state, reached: after, ahead: VecDeque::new(), latest, encoding: None }
     }
 
-    /// Waits for the next item. Returns `None` if the group has stopped on this host or the log
-    /// cannot be read.
-    ///
-    /// This method is cancel safe.
-    pub async fn next(&mut self) -> Option<FeedItem> {
-        Some(match self.next_shared().await? {
-            SharedFeedItem::Snapshot(position, ledger) => {
-                FeedItem::Snapshot { ledger: ledger.to_vec(), position }
-            }
-            SharedFeedItem::Committed(position, entry) => {
-                FeedItem::Committed { position, entry: entry.map(|entry| *entry) }
-            }
-        })
-    }
-
     /// Whether this subscriber has all entries that are committed.
     pub fn is_current(&self) -> bool {
         self.ahead.is_empty()
             && self.state.borrow().applied.is_none_or(|applied| applied.index <= self.reached)
     }
 
-    /// Like [`Self::next`], without a copy of a snapshot.
-    pub async fn next_shared(&mut self) -> Option<SharedFeedItem> {
-        let (position, entry) = match self.next_any().await? {
-            AnyFeedItem::Snapshot(position, ledger) => {
-                return Some(SharedFeedItem::Snapshot(position, ledger));
-            }
-            AnyFeedItem::Committed(position, entry) => (position, entry),
-        };
-        match entry.map(|entry| entry.narrow()) {
-            None => Some(SharedFeedItem::Committed(position, None)),
-            Some(Envelope::Released(entry)) => {
-                Some(SharedFeedItem::Committed(position, Some(Box::new(entry))))
-            }
-            // The released type can't hold this entry, but a snapshot has its effect.
-            Some(Envelope::New(_)) => {
-                self.ahead.clear();
-                self.reached = position.index - 1;
-                let (position, ledger) = self.encoded_ledger().await?;
-                Some(SharedFeedItem::Snapshot(position, ledger))
-            }
-        }
-    }
-
-    /// Like [`Self::next_shared`], with the entries of all formats.
-    #[doc(hidden)]
-    pub async fn next_any(&mut self) -> Option<AnyFeedItem> {
+    /// Waits for the next item. Returns `None` if the group has stopped on this host or the log
+    /// cannot be read.
+    ///
+    /// This method is cancel safe.
+    pub async fn next(&mut self) -> Option<FeedItem> {
         self.encoding.take_if(|(position, _)| position.index <= self.reached);
         if self.encoding.is_some() {
             return self.snapshot().await;
@@ -160,9 +108,9 @@ impl Feed {
         }
     }
 
-    async fn snapshot(&mut self) -> Option<AnyFeedItem> {
+    async fn snapshot(&mut self) -> Option<FeedItem> {
         let (position, ledger) = self.encoded_ledger().await?;
-        Some(AnyFeedItem::Snapshot(position, ledger))
+        Some(FeedItem::Snapshot(position, ledger))
     }
 
     async fn encoded_ledger(&mut self) -> Option<(Position, Arc<Vec<u8>>)> {
@@ -190,11 +138,11 @@ impl Feed {
     }
 }
 
-fn committed(entry: LogEntry) -> AnyFeedItem {
+fn committed(entry: LogEntry) -> FeedItem {
     let position = position(&entry.log_id);
     let entry = match entry.payload {
         EntryPayload::Normal(entry) => Some(entry),
         EntryPayload::Blank | EntryPayload::Membership(_) => None,
     };
-    AnyFeedItem::Committed(position, entry.map(Box::new))
+    FeedItem::Committed(position, entry.map(Box::new))
 }

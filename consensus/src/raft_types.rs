@@ -2,14 +2,14 @@
 
 use openraft::impls::OneshotResponder;
 use protocol_ledger::outcome::Outcome;
-use protocol_records::{Position, internal::AnyEntry};
+use protocol_records::{Entry, Position};
 use protocol_types::id::{PeerId, RaftId};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, io::Cursor};
 
 openraft::declare_raft_types!(
     pub(crate) Group:
-        D = AnyEntry,
+        D = Entry,
         R = Answer,
         NodeId = u64,
         Node = Member,

@@ -4,10 +4,9 @@
 //! entries after it. Readers share the ledger through an [`Arc`]. Applying an entry copies the
 //! ledger only if a reader still holds it.
 
-use crate::raft_types::State;
 use crate::{
     raft_types::{
-        Answer, Group, LogEntry, LogId, SnapshotMeta, StorageError, StorageIoError,
+        Answer, Group, LogEntry, LogId, SnapshotMeta, State, StorageError, StorageIoError,
         StoredMembership, position,
     },
     store::{
@@ -68,7 +67,7 @@ fn apply(state: &mut State, entry: LogEntry) -> Answer {
             ledger.skip(at);
             Answer(None)
         }
-        EntryPayload::Normal(entry) => Answer(Some(ledger.apply_any(at, &entry))),
+        EntryPayload::Normal(entry) => Answer(Some(ledger.apply(at, &entry))),
         EntryPayload::Membership(membership) => {
             ledger.skip(at);
             state.membership = StoredMembership::new(Some(entry.log_id), membership);

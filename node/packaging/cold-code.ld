@@ -90,7 +90,6 @@ SECTIONS {
     .text._ZN18protocol_documents4test*
     .text._ZN18protocol_documents5parse4test*
     .text._ZN18protocol_documents8validate*
-    .text._ZN198_$LT$protocol_ledger..later_state.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$protocol_ledger..later_state..LaterState$GT$..deserialize..__Visitor$u20$as$u20$serde_core..de..Visitor$GT$*
     .text._ZN204_$LT$node_migration..stored_documents.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$node_migration..stored_documents..Document$GT$..deserialize..__Visitor$u20$as$u20$serde_core..de..Visitor$GT$*
     .text._ZN206_$LT$protocol_records..operator_command.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$protocol_records..operator_command..Action$GT$..deserialize..__Visitor$u20$as$u20$serde_core..de..Visitor$GT$*
     .text._ZN207_$LT$protocol_ledger..incident_store.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$protocol_ledger..incident_store..IncidentStore$GT$..deserialize..__Visitor$u20$as$u20$serde_core..de..Visitor$GT$*

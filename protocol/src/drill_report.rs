@@ -4,7 +4,6 @@ use crate::types::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct DrillReport {
     pub at: Timestamp,
     /// The revision of the mesh's documents. `None` for files.

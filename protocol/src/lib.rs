@@ -30,13 +30,8 @@ pub mod audit;
 pub mod drill_report;
 pub mod explain;
 pub mod history;
-#[doc(hidden)]
-pub mod internal;
 pub mod old_variables;
-mod released;
-#[doc(hidden)]
 pub mod service;
-#[doc(hidden)]
 pub mod upgrade;
 pub mod uplink;
 

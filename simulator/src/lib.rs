@@ -37,5 +37,4 @@ pub mod trial;
 pub mod user_files;
 mod world;
 
-#[doc(hidden)]
 pub use run::narrate;

@@ -106,18 +106,3 @@ fn build_folder() -> PathBuf {
     // target/PROFILE/deps/suite-0123
     own.ancestors().nth(2).expect("a test is built below target").to_owned()
 }
-
-#[deprecated = "use `http_mock`"]
-pub mod desk {
-    pub use crate::http_mock::{HttpMock as Desk, *};
-}
-
-#[deprecated = "use `tls_proxy`"]
-pub mod door {
-    pub use crate::tls_proxy::{TlsProxy as Door, *};
-}
-
-#[deprecated = "use `smtp_mock`"]
-pub mod post_office {
-    pub use crate::smtp_mock::{SmtpMock as PostOffice, *};
-}

@@ -86,7 +86,7 @@ impl Mesh {
 
     /// Lets hosts join, but not start, until the mesh is large.
     pub fn make_large(&self) -> Result<()> {
-        self.grow_to(protocol::ledger::internal::gossip_core::SMALL_MESH_MAX + 1)
+        self.grow_to(protocol::ledger::gossip_core::SMALL_MESH_MAX + 1)
     }
 
     /// Lets hosts join, but not start, until the mesh has this size.

@@ -21,6 +21,11 @@ pub fn variant<T: DeserializeOwned>(name: &'static str) -> Result<T, Error> {
     T::deserialize(Sample(Some(name)))
 }
 
+/// Like [`variant`], for an enum with escaped variants. It can't create those.
+pub fn plain_variant<T: protocol::types::escaped::Escaped>(name: &'static str) -> Result<T, Error> {
+    T::read_plain(Sample(Some(name)))
+}
+
 #[derive(Clone, Copy)]
 struct Sample(Option<&'static str>);
 
@@ -91,8 +96,12 @@ impl<'de> EnumAccess<'de> for Sample {
     type Variant = Self;
 
     fn variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<(S::Value, Self), Error> {
-        seed.deserialize(self.0.unwrap_or_default().into_deserializer())
-            .map(|name| (name, Self(None)))
+        // An enum with escaped variants lists no names, and takes a number.
+        let variant = match self.0 {
+            Some(name) => seed.deserialize(name.into_deserializer()),
+            None => seed.deserialize(0_u32.into_deserializer()),
+        };
+        variant.map(|variant| (variant, Self(None)))
     }
 }
 

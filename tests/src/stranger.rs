@@ -142,11 +142,7 @@ impl Stranger {
     }
 
     /// Sends a request like an agent. Fails with the agent's message if the request fails.
-    pub fn ask(&self, ask: &Ask) -> Result<Reply> {
-        self.ask_any(&ask.clone().into())
-    }
-
-    pub fn ask_any(&self, ask: &node_api::internal::AnyRequest) -> Result<Reply> {
+    pub fn ask(&self, ask: &node_api::peer_messages::PeerRequest) -> Result<Reply> {
         let answer = self.stream(&framed(StreamKind::Forward, &codec::encode(ask)))?;
         let (state, frame) = answer.split_first().context("an answer")?;
         let frame = frame.get(4..).context("a frame")?;

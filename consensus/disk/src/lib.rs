@@ -2,5 +2,4 @@
 
 pub mod blocking;
 pub mod durable_file;
-#[doc(hidden)]
 pub mod user_text;

@@ -40,7 +40,7 @@ pub(super) fn id(term: u64, index: u64) -> LogId {
 pub(super) fn entry(term: u64, index: u64, bytes: usize) -> LogEntry {
     let record = Record::HandedOver { incident: IncidentId(1), reason: "x".repeat(bytes) };
     let record = Entry { at: Timestamp::default(), by: me(), term, record };
-    LogEntry { log_id: id(term, index), payload: EntryPayload::Normal(record.into()) }
+    LogEntry { log_id: id(term, index), payload: EntryPayload::Normal(record) }
 }
 
 /// Creates a store with a vote, entries 0..=20, a commit index and a snapshot at 10. Entries 0..=5

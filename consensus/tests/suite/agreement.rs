@@ -10,7 +10,8 @@
 
 use crate::common::{BOUND, Group, peer, until};
 use consensus::{Consensus, MemberChange, Options, ProposeError};
-use protocol::{internal::AnyEntry, ledger::Ledger, record::Position, types::id::RaftId};
+use protocol::{ledger::Ledger, record::Position, types::id::RaftId};
+use protocol_records::Entry;
 use simulator::committed_log;
 use std::{
     collections::BTreeMap,
@@ -172,10 +173,10 @@ impl Real {
 
     async fn propose(
         &self,
-        entry: AnyEntry,
+        entry: Entry,
     ) -> Result<(Position, protocol::ledger::outcome::Outcome), OutOfStep> {
         let leader = self.leader().await;
-        match self.members[&leader].propose_any(entry).await {
+        match self.members[&leader].propose(entry).await {
             Ok(committed) => Ok(committed),
             Err(
                 error @ (ProposeError::NotLeader { .. }
@@ -189,7 +190,7 @@ impl Real {
 
 async fn play(
     real: &mut Real,
-    log: &[(Position, Option<AnyEntry>)],
+    log: &[(Position, Option<Entry>)],
     first: u64,
 ) -> Result<Ledger, OutOfStep> {
     let mut expected = Ledger::default();
@@ -217,7 +218,7 @@ async fn play(
         terms.insert(simulated.term, real_term);
         // A decision of an earlier term keeps its term.
         let decided = terms.range(..=entry.term).next_back().map_or(0, |(_, term)| *term);
-        let entry = AnyEntry { term: decided, ..entry.clone() };
+        let entry = Entry { term: decided, ..entry.clone() };
         let (position, outcome) = real.propose(entry.clone()).await?;
         if position.index != at {
             return Err(OutOfStep(format!(
@@ -225,7 +226,7 @@ async fn play(
                 position.index
             )));
         }
-        assert_eq!(outcome, expected.apply_any(position, &entry), "entry {at}: {entry:?}");
+        assert_eq!(outcome, expected.apply(position, &entry), "entry {at}: {entry:?}");
     }
     Ok(expected)
 }
@@ -236,7 +237,7 @@ async fn agrees(scenario: &str, seed: u64) {
     for _ in 0..4 {
         let mut real = Real::founded().await;
         let first = real.last().await;
-        let log = committed_log::play_any(&path, seed, first, ELECTION).unwrap();
+        let log = committed_log::play(&path, seed, first, ELECTION).unwrap();
         let mut expected = match play(&mut real, &log, first).await {
             Ok(expected) => expected,
             Err(OutOfStep(why)) => {

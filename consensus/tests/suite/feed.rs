@@ -14,12 +14,12 @@ async fn follow(mut feed: Feed, last: u64, pause: Duration) -> (Ledger, Vec<Stri
     while ledger.position().index < last {
         let item = tokio::time::timeout(crate::common::BOUND, feed.next()).await.unwrap().unwrap();
         match item {
-            FeedItem::Snapshot { ledger: bytes, position } => {
+            FeedItem::Snapshot(position, bytes) => {
                 ledger = codec::decode(&bytes).unwrap();
                 assert_eq!(ledger.position(), position);
                 snapshots += 1;
             }
-            FeedItem::Committed { position, entry } => {
+            FeedItem::Committed(position, entry) => {
                 assert_eq!(
                     position.index,
                     ledger.position().index + 1,
@@ -74,7 +74,7 @@ async fn subscribers_receive_every_entry_once_and_in_order() {
         let mut half = members[1].feed(last.index - 3);
         let mut seen = Vec::new();
         for _ in 0..3 {
-            if let Some(FeedItem::Committed { entry: Some(entry), .. }) = half.next().await {
+            if let Some(FeedItem::Committed(_, Some(entry))) = half.next().await {
                 seen.extend(text(&entry));
             }
         }
@@ -100,12 +100,12 @@ async fn slow_subscriber_gets_a_snapshot_and_does_not_block_writes() {
     let mut reached = 1;
     while reached < last.index {
         match idle.next().await.unwrap() {
-            FeedItem::Snapshot { position, .. } => {
+            FeedItem::Snapshot(position, _) => {
                 assert!(position.index > reached);
                 reached = position.index;
                 snapshots += 1;
             }
-            FeedItem::Committed { position, .. } => {
+            FeedItem::Committed(position, _) => {
                 assert_eq!(position.index, reached + 1);
                 reached = position.index;
             }
@@ -123,7 +123,7 @@ async fn feed_ends_on_shutdown_and_is_available_after_a_restart() {
     let member = members.into_iter().next().unwrap();
     group.close(member, 1).await;
     let ended = tokio::time::timeout(crate::common::BOUND, feed.next()).await;
-    assert_eq!(ended.unwrap(), None);
+    assert!(ended.unwrap().is_none());
     drop(feed);
     let (member, _) = group.open(1).await;
     let (_, seen, _) = follow(member.feed(0), last.index, Duration::ZERO).await;

@@ -160,7 +160,7 @@ async fn member_far_behind_receives_a_snapshot_in_chunks() {
     let (peer, raft_id) = (peer(2), learner.raft_id());
     members[0].change(MemberChange::AddLearner { peer, raft_id }).await.unwrap();
     until("it has caught up", || Some(learner.ledger().position()) > last).await;
-    assert!(matches!(learner.feed(0).next().await, Some(consensus::FeedItem::Snapshot { .. })));
+    assert!(matches!(learner.feed(0).next().await, Some(consensus::FeedItem::Snapshot(..))));
     group.close(learner, 2).await;
     let (learner, opening) = group.open(2).await;
     assert_eq!(opening, Opening::Resumed);

@@ -99,13 +99,13 @@ async fn acknowledged_entries_survive_a_killed_process() {
         let mut reached = 0;
         while reached < last.0 {
             match feed.next().await.unwrap() {
-                FeedItem::Snapshot { position, .. } => reached = position.index,
-                FeedItem::Committed { position, entry } => {
+                FeedItem::Snapshot(position, _) => reached = position.index,
+                FeedItem::Committed(position, entry) => {
                     reached = position.index;
                     let known = acknowledged.iter().find(|known| known.0 == reached);
                     if let Some((_, term, number)) = known {
                         assert_eq!(*term, position.term);
-                        let text = entry.as_ref().and_then(text).unwrap();
+                        let text = entry.as_deref().and_then(text).unwrap();
                         assert!(text.starts_with(&format!("{number} ")), "{reached}: {text}");
                     }
                 }

@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 use crate::common::{Group, propose_somewhere, record};
-use consensus::{Disk, Options, SharedFeedItem};
+use consensus::{Disk, FeedItem, Options};
 use futures::FutureExt;
 use std::{sync::Arc, time::Duration};
 
@@ -49,13 +49,13 @@ async fn subscribers_share_a_snapshot_although_their_calls_are_canceled() {
     let mut first = members[0].feed(0);
     let encoded = loop {
         assert!(propose_somewhere(&members, record("one more")).await.index < 1_000);
-        match first.next_shared().now_or_never().flatten() {
-            Some(SharedFeedItem::Snapshot(_, ledger)) => break ledger,
-            Some(SharedFeedItem::Committed(..)) => first = members[0].feed(0),
+        match first.next().now_or_never().flatten() {
+            Some(FeedItem::Snapshot(_, ledger)) => break ledger,
+            Some(FeedItem::Committed(..)) => first = members[0].feed(0),
             None => {}
         }
     };
-    let Some(SharedFeedItem::Snapshot(_, second)) = members[0].feed(0).next_shared().await else {
+    let Some(FeedItem::Snapshot(_, second)) = members[0].feed(0).next().await else {
         panic!("no snapshot")
     };
     assert!(Arc::ptr_eq(&encoded, &second));

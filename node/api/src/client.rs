@@ -21,7 +21,6 @@ pub fn call(data: &Path, request: &Request) -> Answer {
     send(data, request, request.patience())
 }
 
-#[doc(hidden)]
 pub fn call_host(data: &Path, request: &HostRequest) -> Answer {
     send(data, request, request.patience())
 }

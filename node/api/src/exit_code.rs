@@ -43,20 +43,6 @@ impl Exit {
         Self::Drift,
     ];
 
-    /// The codes of release 0.1.0.
-    #[deprecated = "use `LISTED`, which also has later codes"]
-    pub const ALL: [Self; 9] = [
-        Self::Done,
-        Self::Failed,
-        Self::Usage,
-        Self::NotFound,
-        Self::NotAllowed,
-        Self::Conflict,
-        Self::Unavailable,
-        Self::Degraded,
-        Self::Pending,
-    ];
-
     pub const fn code(self) -> u8 {
         match self {
             Self::Done => 0,

@@ -1,10 +1,10 @@
-//! Further requests on the control socket. No remote machine can send them.
+//! The requests on the control socket that are about this host. No remote machine can send them.
 
-use node_host::internal::UndoRequest;
+use node_host::changes::UndoRequest;
 use protocol::{
+    agent::local_pause::holders::PauseChange,
     history::Period,
-    internal::{PauseChange, SignedLogRequest},
-    record::pause::Pause,
+    record::{log_request::SignedLogRequest, pause::Pause},
 };
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, path::PathBuf, time::Duration};
@@ -80,4 +80,12 @@ pub struct SettledView {
     pub check: Option<String>,
     pub summary: String,
     pub cause: String,
+}
+
+/// The answer to a change of a pause on the control socket.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ChangedPause {
+    pub logged: bool,
+    /// What holds the repairs now. It may be the pause of someone else.
+    pub in_effect: Option<Pause>,
 }

@@ -16,14 +16,11 @@ pub mod exit_code;
 mod failures;
 pub mod finding;
 pub mod forward_error;
-#[doc(hidden)]
 pub mod host_requests;
-#[doc(hidden)]
-pub mod internal;
 pub mod job_socket;
+pub mod peer_fields;
 pub mod peer_messages;
 pub mod queries;
-mod released;
 pub mod remote;
 pub mod requests;
 pub mod server;

@@ -1,15 +1,27 @@
 //! The requests that agents send each other, and the responses.
 
 use crate::{
+    peer_fields::{
+        CompareRequest, CompareResponse, ConnectRequest, ConnectResponse, DeliverRequest,
+        DeliverResponse, DescribeRequest, DiagnoseRequest, InvitingRequest, ReadLogRequest,
+        ReadLogResponse, SocketRequest, SurveyRequest,
+    },
     requests::{Acceptance, Failure},
     stream_problem::StreamProblem,
     upgrade::{UpgradeRequest, UpgradeState},
 };
-use node_host::evidence::archive::BundleKind;
+use node_host::{
+    changes::{Diagnosis, description::ServiceDescription},
+    checks::tools::SocketState,
+    evidence::archive::BundleKind,
+    survey::Survey,
+};
 use node_net::{Contacts, JoinBinding};
-use protocol::uplink::{Cursor, HealthPage};
 use protocol::{
-    agent::Assignment,
+    agent::{
+        Assignment,
+        leader::update_turns::{Turn, TurnRequest},
+    },
     audit::{checkpoint::Checkpoint, rejections::Rejection},
     document::signatures::Endorsed,
     history::{Excerpt, Period},
@@ -20,18 +32,23 @@ use protocol::{
         trust_document::TrustChain,
     },
     types::{
+        escaped,
+        format::Format,
         hash_chain::Link,
         health_report::SignedReport,
         id::{IncidentId, Name, PeerId},
         peer_info::PeerInfo,
+        refusal::Refusal,
         time::Timestamp,
     },
+    uplink::{Cursor, HealthPage},
 };
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, time::Duration};
 
-/// One request on a `Forward` stream. Further requests are in the module `internal`.
+/// One request on a `Forward` stream. Add variants only at the end.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(remote = "Self")]
 pub enum PeerRequest {
     /// Append an entry to the log. For the leader.
     Propose(Entry),
@@ -118,7 +135,51 @@ pub enum PeerRequest {
     ProposeFor(PeerId, Entry),
     /// From the leader of a large mesh: the entry with this index has a step for the receiver.
     ExpectEntry(u64),
+    /// Asks for a TCP connection to a port of the caller.
+    #[serde(skip)]
+    Connect(ConnectRequest),
+    #[serde(skip)]
+    Survey(SurveyRequest),
+    /// Asks for the delivery of a message that the caller can't deliver.
+    #[serde(skip)]
+    Deliver(Box<DeliverRequest>),
+    /// Asks for the cause of an incident of the host that is asked.
+    #[serde(skip)]
+    Diagnose(DiagnoseRequest),
+    /// Says that an invitation is open at the caller. A host whose address is in `web_url` then serves phones.
+    #[serde(skip)]
+    Inviting(InvitingRequest),
+    /// Asks a healthy host about the settings of its services.
+    #[serde(skip)]
+    Compare(CompareRequest),
+    /// Asks the leader whether an automatic update may begin, or says how it has ended.
+    #[serde(skip)]
+    TakeTurn(TurnRequest),
+    /// Asks for what the page of a service shows.
+    #[serde(skip)]
+    Describe(DescribeRequest),
+    /// Asks for the last lines that a service has logged.
+    #[serde(skip)]
+    ReadLog(ReadLogRequest),
+    /// Asks whether the request of a check would start a stopped service.
+    #[serde(skip)]
+    Socket(SocketRequest),
 }
+
+escaped!(PeerRequest {
+    0 => (entry) [Self::Propose(entry)] if entry.record.is_escaped(),
+    1 => (member, entry) [Self::ProposeFor(member, entry)] if entry.record.is_escaped(),
+    2 => (fields) [Self::Connect(fields)],
+    3 => (fields) [Self::Survey(fields)],
+    4 => (fields) [Self::Deliver(fields)],
+    5 => (fields) [Self::Diagnose(fields)],
+    6 => (fields) [Self::Inviting(fields)],
+    7 => (fields) [Self::Compare(fields)],
+    8 => (fields) [Self::TakeTurn(fields)],
+    9 => (fields) [Self::Describe(fields)],
+    10 => (fields) [Self::ReadLog(fields)],
+    11 => (fields) [Self::Socket(fields)],
+});
 
 /// A question that needs the whole ledger. Add new variants only at the end.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -137,6 +198,7 @@ pub enum Lookup {
 
 /// The response to a [`PeerRequest`].
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(remote = "Self")]
 pub enum PeerResponse {
     /// The outcome of the entry, and its position in the log. There is no position if it was
     /// refused before it was appended.
@@ -205,7 +267,37 @@ pub enum PeerResponse {
     Health(HealthPage, u64),
     /// As JSON.
     LookedUp(Result<String, Failure>),
+    #[serde(skip)]
+    Connect(ConnectResponse),
+    #[serde(skip)]
+    Survey(Survey),
+    #[serde(skip)]
+    Deliver(DeliverResponse),
+    #[serde(skip)]
+    Diagnose(Diagnosis),
+    #[serde(skip)]
+    Compare(CompareResponse),
+    #[serde(skip)]
+    Turn(Turn),
+    #[serde(skip)]
+    Describe(Box<ServiceDescription>),
+    #[serde(skip)]
+    ReadLog(ReadLogResponse),
+    #[serde(skip)]
+    Socket(SocketState),
 }
+
+escaped!(PeerResponse {
+    0 => (fields) [Self::Connect(fields)],
+    1 => (fields) [Self::Survey(fields)],
+    2 => (fields) [Self::Deliver(fields)],
+    3 => (fields) [Self::Diagnose(fields)],
+    4 => (fields) [Self::Compare(fields)],
+    5 => (fields) [Self::Turn(fields)],
+    6 => (fields) [Self::Describe(fields)],
+    7 => (fields) [Self::ReadLog(fields)],
+    8 => (fields) [Self::Socket(fields)],
+});
 
 /// The epoch of a host, and how much data it has.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -220,6 +312,12 @@ pub struct EpochReport {
 }
 
 impl PeerRequest {
+    /// Refuses an entry that some host of a mesh with this format could not read.
+    pub fn check_format(&self, format: Format) -> Result<(), Refusal> {
+        let (Self::Propose(entry) | Self::ProposeFor(_, entry)) = self else { return Ok(()) };
+        entry.record.check_format(format)
+    }
+
     /// Wraps an applicant's request for the leader.
     pub fn join(request: Vec<u8>, binding: &JoinBinding) -> Self {
         Self::Join { request, exporter: binding.exporter, public_key: binding.public_key }
@@ -232,9 +330,28 @@ mod tests {
     use protocol::codec;
 
     /// serde lists the variants in its error message, in the order that gives them their numbers.
-    fn starts_with<T: serde::de::DeserializeOwned + std::fmt::Debug>(variants: &str) {
-        let error = serde_json::from_str::<T>("\"?\"").unwrap_err().to_string();
+    fn starts_with<T: escaped::Escaped + std::fmt::Debug>(variants: &str) {
+        let error = T::read_plain(serde_json::json!("?")).unwrap_err().to_string();
         assert!(error.replace(['`', ','], "").contains(&format!("one of {variants}")), "{error}");
+    }
+
+    #[test]
+    fn only_an_escaped_record_needs_an_escaped_request_and_its_format() {
+        let (by, incident) = (PeerId::from_random(1), IncidentId(1));
+        let entry = |is_for_undo| {
+            let record = protocol::record::Record::Restarted { incident, is_for_undo };
+            Entry { at: Timestamp::default(), by, term: 1, record }
+        };
+        assert_eq!(codec::encode(&PeerRequest::Propose(entry(false)))[..2], [1, 0]);
+        let requests =
+            [PeerRequest::Propose(entry(true)), PeerRequest::ProposeFor(by, entry(true))];
+        for (request, number) in requests.into_iter().zip(0..) {
+            assert_eq!(codec::encode(&request)[..3], [1, 250, number]);
+            assert!(request.check_format(Format(7)).is_err());
+            assert_eq!(request.check_format(Format(8)), Ok(()));
+        }
+        let socket = PeerRequest::Socket(SocketRequest::default());
+        assert_eq!(codec::encode(&socket), [1, 250, 11, 0]);
     }
 
     #[test]

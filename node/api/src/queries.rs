@@ -120,7 +120,8 @@ pub fn answer(agent: &Agent, now: Now, counters: &BTreeMap<String, u64>, query: 
         Query::AgentlessHosts => views::agentless_hosts(agent),
         Query::Stats { by, days } => {
             let mut answer = views::stats(agent, *by, at, *days);
-            answer["letter"] = protocol::internal::weekly_letter(agent.context(), at).text.into();
+            answer["letter"] =
+                protocol::agent::leader::letter::weekly_letter(agent.context(), at).text.into();
             answer
         }
         Query::RaftMembers => views::members(agent),

@@ -12,7 +12,6 @@ use crate::{
     socket_path::Place,
 };
 use async_trait::async_trait;
-use protocol::internal::Envelope;
 use serde_json::Value;
 use std::{
     io,
@@ -55,7 +54,6 @@ const MODE: u32 = 0o660;
 pub trait Service: Send + Sync + 'static {
     async fn call(&self, request: Request) -> Result<Value, Failure>;
 
-    #[doc(hidden)]
     async fn call_host(&self, _request: HostRequest) -> Result<Value, Failure> {
         Err(Failure::unavailable("only an agent answers this request"))
     }
@@ -157,8 +155,8 @@ async fn attend(mut stream: UnixStream, service: &dyn Service, [owners, group]: 
         );
         let request = read(&mut stream, share, &mut permits).await?;
         let call = match &request {
-            Envelope::Released(request) => request.call(),
-            Envelope::New(request) => request.call(),
+            ControlRequest::Mesh(request) => request.call(),
+            ControlRequest::Host(request) => request.call(),
         };
         // The handler verifies the signatures of operators.
         if call.who != class && !matches!(call.who, Who::Group | Who::Operator(_)) {
@@ -168,8 +166,8 @@ async fn attend(mut stream: UnixStream, service: &dyn Service, [owners, group]: 
             ));
         }
         let request = match request {
-            Envelope::Released(request) => request,
-            Envelope::New(request) => return service.call_host(request).await,
+            ControlRequest::Mesh(request) => request,
+            ControlRequest::Host(request) => return service.call_host(request).await,
         };
         // An upgrade mostly waits for other hosts. It must neither wait for a turn, nor take those of people.
         let is_upgrade = matches!(request, Request::Upgrade { .. });
@@ -193,7 +191,7 @@ async fn read<'a>(
     stream: &mut UnixStream,
     share: &'a Share,
     permits: &mut Vec<SemaphorePermit<'a>>,
-) -> Result<Envelope<Request, HostRequest>, Failure> {
+) -> Result<ControlRequest, Failure> {
     let mut bytes = Vec::new();
     let limit = u64::try_from(REQUEST_BYTES_MAX).unwrap_or(u64::MAX).saturating_add(1);
     let reading = async {
@@ -224,9 +222,16 @@ async fn read<'a>(
     }
 }
 
-fn parse(bytes: &[u8]) -> serde_json::Result<Envelope<Request, HostRequest>> {
-    let new = serde_json::from_slice(bytes).map(Envelope::New);
-    new.or_else(|_other| serde_json::from_slice(bytes).map(Envelope::Released))
+/// What arrives on the control socket.
+enum ControlRequest {
+    /// A remote machine can send these too.
+    Mesh(Request),
+    Host(HostRequest),
+}
+
+fn parse(bytes: &[u8]) -> serde_json::Result<ControlRequest> {
+    let of_host = serde_json::from_slice(bytes).map(ControlRequest::Host);
+    of_host.or_else(|_other| serde_json::from_slice(bytes).map(ControlRequest::Mesh))
 }
 
 async fn write(stream: &mut UnixStream, answer: Answer) -> io::Result<()> {

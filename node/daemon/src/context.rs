@@ -115,7 +115,7 @@ pub(crate) struct HostParts {
     pub(crate) mesh_secrets: MeshSecrets,
     pub(crate) journal: Arc<Mutex<Journal>>,
     pub(crate) changes: node_host::changes::Changes,
-    pub(crate) risks: node_host::internal::RiskSearch,
+    pub(crate) risks: node_host::changes::risks::RiskSearch,
     pub(crate) spare_supervisor: Arc<SpareSupervisor>,
     /// Steps share it, and `hearten undo` needs it alone.
     pub(crate) turn_to_act: tokio::sync::RwLock<()>,

@@ -15,11 +15,11 @@ use crate::{
 use node_api::peer_messages::PeerRequest;
 use node_disk::blocking::run_blocking;
 use node_host::{attempt_journal::Recorded, environment::Environment, notifiers::webhook};
+use protocol::record::{Entry, Record};
 
 use protocol::{
     agent::{Input, Output, RetryAfter, voters::MemberChange},
     document::{CheckIn, CheckInMethod},
-    internal::{Envelope, NewInput, NewOutput},
     record::attempt_report::AttemptReport,
     types::{
         health_report::{Report, SignedReport},
@@ -35,49 +35,15 @@ const STEPPED_DOWN_FOR: Duration = Duration::from_secs(10);
 /// How long a record is retried until it reaches the leader.
 const FORWARD_WITHIN: Duration = Duration::from_secs(5);
 
-pub(super) fn carry_out(daemon: &Arc<Daemon>, output: Envelope<Output, NewOutput>) {
+pub(super) fn carry_out(daemon: &Arc<Daemon>, output: Output) {
     let shared = Arc::clone(daemon);
     daemon.shutdown.work.spawn(async move {
-        let output = match output {
-            Envelope::Released(output) => output,
-            Envelope::New(output) => return perform_new(&shared, output).await,
-        };
         if let Some(input) = result_of(&shared, output).await {
             shared.tell(input).await;
         }
     });
 }
 
-async fn perform_new(daemon: &Daemon, output: NewOutput) {
-    let input = match output {
-        NewOutput::Propose { proposal, entry } => {
-            let result = daemon.log.consensus.propose_any(entry).await;
-            if let Ok((_, Err(refusal))) = &result {
-                tracing::info!(?proposal, %refusal, "the log refused a proposal");
-            }
-            NewInput::Proposed { proposal, result: result.map_err(|error| error.to_string()) }
-        }
-        NewOutput::Forward { forwarding, entry } => {
-            let within = if daemon.agent.has_slice() {
-                protocol::uplink::RELAYED_WITHIN
-            } else {
-                FORWARD_WITHIN
-            };
-            let result = leader_client::to_leader(daemon, entry, within).await;
-            if let Ok((_, Err(refusal))) = &result {
-                tracing::warn!(?forwarding, %refusal, "the log refused a record from this host");
-            }
-            let result = result.map(|(_, outcome)| outcome).map_err(|error| error.to_string());
-            NewInput::Forwarded { forwarding, result }
-        }
-        NewOutput::SaveLocalStarts(starts) => {
-            NewInput::LocalStartsSaved(crate::steps::local_starts::save(daemon, starts).await)
-        }
-    };
-    daemon.agent.send_any(Envelope::New(input)).await;
-}
-
-/// Returns the result if it is a released input. A new one is already sent.
 async fn result_of(daemon: &Arc<Daemon>, output: Output) -> Option<Input> {
     if let Some(effects) =
         daemon.test_hooks.effects().as_ref().filter(|_| test_hooks::is_by_hand(&output))
@@ -87,9 +53,7 @@ async fn result_of(daemon: &Arc<Daemon>, output: Output) -> Option<Input> {
     match output {
         Output::RunCheck { check, variables } => {
             let check = daemon.agent().scheduled_check(&check.name)?.clone();
-            let ran = crate::checks::check_runner::run_scheduled(daemon, check, variables).await?;
-            daemon.agent.send_any(Envelope::New(ran)).await;
-            None
+            crate::checks::check_runner::run_scheduled(daemon, check, variables).await
         }
         Output::Publish(report) => {
             publish(daemon, report).await;
@@ -125,28 +89,21 @@ async fn result_of(daemon: &Arc<Daemon>, output: Output) -> Option<Input> {
             Some(Input::WitnessAnswered { witness, peer, seen })
         }
         Output::Propose { proposal, entry } => {
-            perform_new(
-                daemon,
-                NewOutput::Propose { proposal: proposal.into(), entry: entry.into() },
-            )
-            .await;
-            None
+            let result = daemon.log.consensus.propose(entry).await;
+            if let Ok((_, Err(refusal))) = &result {
+                tracing::info!(?proposal, %refusal, "the log refused a proposal");
+            }
+            Some(Input::Proposed { proposal, result: result.map_err(|error| error.to_string()) })
         }
         Output::Forward { forwarding, entry } => {
-            if let protocol::record::Record::PeerStarted { peer } = &entry.record
-                && let Err(why) =
-                    Box::pin(old_copy::rule_out_original(&daemon.old_copy_check(), peer)).await
-            {
-                let failed = NewInput::Forwarded {
-                    forwarding: forwarding.into(),
-                    result: Err(why.to_string()),
-                };
-                daemon.agent.send_any(Envelope::New(failed)).await;
-                return None;
+            let result = forward(daemon, entry).await;
+            if let Ok(Err(refusal)) = &result {
+                tracing::warn!(?forwarding, %refusal, "the log refused a record from this host");
             }
-            let (forwarding, entry) = (forwarding.into(), entry.into());
-            perform_new(daemon, NewOutput::Forward { forwarding, entry }).await;
-            None
+            Some(Input::Forwarded { forwarding, result })
+        }
+        Output::SaveLocalStarts(starts) => {
+            Some(Input::LocalStartsSaved(crate::steps::local_starts::save(daemon, starts).await))
         }
         Output::RecordStart { incident, attempt } => {
             Some(record_start(daemon, incident, attempt).await)
@@ -275,4 +232,18 @@ async fn check_in(daemon: &Daemon, called: &CheckIn) -> Result<(), String> {
         .await?;
     let answered = webhook::call(&http, method, &called.url, within).await;
     answered.map(|_status| ()).map_err(|error| error.why)
+}
+
+async fn forward(
+    daemon: &Arc<Daemon>,
+    entry: Entry,
+) -> Result<protocol::ledger::outcome::Outcome, String> {
+    if let Record::PeerStarted { peer } = &entry.record {
+        let check = daemon.old_copy_check();
+        Box::pin(old_copy::rule_out_original(&check, peer)).await.map_err(|why| why.to_string())?;
+    }
+    let within =
+        if daemon.agent.has_slice() { protocol::uplink::RELAYED_WITHIN } else { FORWARD_WITHIN };
+    let result = leader_client::to_leader(daemon, entry, within).await;
+    result.map(|(_, outcome)| outcome).map_err(|error| error.to_string())
 }

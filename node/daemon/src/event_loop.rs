@@ -16,7 +16,6 @@ use node_net::{Book, Contacts, identity::PeerKey};
 use node_setup::{known_hosts, pinned_trust::PinnedTrust};
 use protocol::{
     agent::{Input, Observation, Output, TICK},
-    internal::{self, AnyInput, Envelope, NewInput, NewOutput},
     record::Record,
     types::{id::PeerId, verdict::Verdict},
 };
@@ -63,8 +62,8 @@ pub(crate) struct EventLoop {
 /// Runs until the agent stops.
 pub(super) async fn drive(
     task: Arc<EventLoop>,
-    mut inputs: mpsc::Receiver<AnyInput>,
-    carry_out: impl Fn(Envelope<Output, NewOutput>),
+    mut inputs: mpsc::Receiver<Input>,
+    carry_out: impl Fn(Output),
 ) {
     let ended = CancellationToken::new();
     let (data, book) = (&task.data, &task.book);
@@ -94,43 +93,38 @@ pub(super) async fn drive(
             Some(input) => input,
             None => return,
         },
-        () = tokio::time::sleep(sleep) => Input::Tick.into(), };
-        let released = internal::released_part(&input);
-        if let Input::Committed { position, entry } = &*released {
+        () = tokio::time::sleep(sleep) => Input::Tick, };
+        if let Input::Committed { position, entry } = &input {
             entry.iter().for_each(|entry| task.uplink.call_worker(position.index, &entry.record));
             consensus::wait_for_readers(|| Arc::clone(task.agent.lock().context().shared_ledger()))
                 .await;
         }
         let now = task.clock.now();
-        batched = if comes_in_floods(&released) && now.mono < rests_until {
+        batched = if comes_in_floods(&input) && now.mono < rests_until {
             BATCH_MAX - 1
-        } else if comes_in_floods(&released) && !inputs.is_empty() {
+        } else if comes_in_floods(&input) && !inputs.is_empty() {
             (batched + 1) % BATCH_MAX
         } else {
             0
         };
-        is_book_stale |= may_change_contacts(&task.book, &released);
+        is_book_stale |= may_change_contacts(&task.book, &input);
         let (outputs, changed) = {
             let mut agent = task.agent.lock();
             agent.set_round_trip(task.uplink.net.extra_round_trip());
             let before = agent.ledger().position();
             let step_observer = task.test_hooks.step_observer().as_ref();
-            let seen = step_observer.map(|step_observer| (step_observer, released.into_owned()));
-            let is_restored = matches!(input, Envelope::Released(Input::Restored(_)));
-            let is_tick = matches!(input, Envelope::Released(Input::Tick));
-            let committed = match &input {
-                Envelope::Released(Input::Committed { position, entry }) => {
-                    Some((*position, entry.clone().map(Into::into)))
-                }
-                Envelope::New(NewInput::Committed { position, entry }) => {
-                    Some((*position, entry.as_deref().cloned()))
-                }
-                Envelope::Released(_) | Envelope::New(_) => None,
+            let seen = step_observer.map(|step_observer| (step_observer, input.clone()));
+            let is_restored = matches!(input, Input::Restored(_));
+            let is_tick = matches!(input, Input::Tick);
+            let committed = if let Input::Committed { position, entry } = &input {
+                Some((*position, entry.clone()))
+            } else {
+                None
             };
             let outputs = if batched > 0 {
-                agent.handle_any_of_many(now, input)
+                agent.handle_one_of_many(now, input)
             } else {
-                agent.handle_any(now, input)
+                agent.handle(now, input)
             };
             if let Some((step_observer, input)) = seen {
                 step_observer.stepped(&agent, &input, &outputs);
@@ -152,8 +146,7 @@ pub(super) async fn drive(
                 let pinned = task.trust.chain();
                 trust.filter(|trust| **trust != *pinned).cloned()
             });
-            let new_outputs = agent.take_new_outputs().into_iter().map(Envelope::New);
-            (outputs.into_iter().map(Envelope::Released).chain(new_outputs), changed)
+            (outputs, changed)
         };
         let millis = u64::try_from(now.mono.as_millis()).unwrap_or(u64::MAX);
         task.last_loop_at.store(millis, Ordering::Relaxed);
@@ -165,7 +158,7 @@ pub(super) async fn drive(
         if batched == 0 && std::mem::take(&mut is_book_stale) {
             update_book(&task);
         }
-        outputs.for_each(&carry_out);
+        outputs.into_iter().for_each(&carry_out);
         if batched == 0 && took > LONG_DUTIES && task.book.is_large() {
             let factor = if task.agent.lock().raft_status().leads {
                 REST_FACTOR_OF_LEADER

@@ -34,23 +34,14 @@ mod monitoring;
 mod notifications;
 mod outgoing;
 pub mod recovery;
-mod steps;
+pub mod steps;
 mod storage;
 mod test_hooks;
 pub mod upgrade;
 
-#[doc(hidden)]
 pub use cluster::fuzz_targets::{MESSAGES, filter_gossip};
-#[doc(hidden)]
 pub use intake::{job_output, job_spool};
-#[doc(hidden)]
 pub use node_api::peer_messages::{PeerRequest, PeerResponse};
-
-/// Items for Hearten's own crates.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::steps::pause_holders::change_saved_pause;
-}
 
 pub use lifecycle::startup::{Running, run};
 pub use node_agent::clock;

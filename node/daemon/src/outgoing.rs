@@ -1,7 +1,10 @@
 //! The places where a text of this host enters a report or the log. They take it only as [`Redacted`].
 
 use crate::context::Daemon;
-use node_host::{internal::Redacted, process::bounded_output::beginning, secrets::Mask};
+use node_host::{
+    process::bounded_output::beginning,
+    secrets::{Mask, passwords::Redacted},
+};
 use protocol::{
     agent::Input,
     document::redaction::Redaction,

@@ -71,6 +71,7 @@ pub(super) fn is_by_hand(output: &Output) -> bool {
         | Output::Forward { .. }
         | Output::RecordStart { .. }
         | Output::Confirm { .. }
+        | Output::SaveLocalStarts(_)
         | Output::Outdated { .. }
         | Output::ChangeMembers(_) => false,
     }

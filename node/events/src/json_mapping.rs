@@ -29,7 +29,6 @@ use std::{collections::BTreeMap, time::Duration};
 
 /// A mistake in a mapping.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum MappingError {
     #[error(
         "intake \"{intake}\": \"{place}\" is not a JSON pointer: write a path such as \"/host/name\""
@@ -107,11 +106,6 @@ impl Mapping {
             return Err(MappingError::NoAlertName { intake: self.name.to_string() });
         }
         Ok(())
-    }
-
-    #[deprecated = "use `validate`, whose error is an enum"]
-    pub fn check(&self) -> Result<(), String> {
-        self.validate().map_err(|error| error.to_string())
     }
 
     /// Parses the events of a body. They have a start time only if the mapping has a place for it.

@@ -88,7 +88,6 @@ impl HttpClient {
     /// A client for one notification or step. It finds and trusts servers as a check does.
     ///
     /// `secret` looks up the secrets of the proxy, and `timeout` is the time for the whole request.
-    #[doc(hidden)]
     pub async fn with(
         &self,
         spec: &ClientSpec,
@@ -174,7 +173,6 @@ pub(super) fn routed(
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum UrlError {
     #[error("\"{text}\": {why}")]
     Malformed { text: String, why: String },

@@ -11,7 +11,10 @@ use crate::{
     process::bounded_output::beginning,
 };
 use protocol::{document::HttpCall, types::outcome::Outcome};
-use std::{collections::BTreeSet, time::Duration};
+use std::{
+    collections::BTreeSet,
+    time::{Duration, Instant},
+};
 
 /// Limit for reading an answer. The rest is ignored.
 const ANSWER_MAX_BYTES: usize = 64 << 10;
@@ -24,36 +27,6 @@ pub async fn call(
     timeout: Duration,
 ) -> Result<String, (Outcome, String)> {
     call_once(http, request, environment, timeout).await.0
-}
-
-pub(crate) mod internal {
-    use crate::{environment::Environment, http_client::HttpClient, http_request::call_once};
-    use protocol::{document::HttpCall, types::outcome::Outcome};
-    use std::time::{Duration, Instant};
-
-    /// A conflict, a lock, a rate limit, and the errors of a gateway.
-    const PASSING: [u16; 6] = [409, 423, 429, 502, 503, 504];
-    const FIRST_PAUSE: Duration = Duration::from_secs(1);
-
-    /// Repeats the request while the server refuses it for the moment. The last one has half of the time.
-    pub async fn call_patiently(
-        http: &HttpClient,
-        request: &HttpCall,
-        environment: &Environment,
-        timeout: Duration,
-    ) -> Result<String, (Outcome, String)> {
-        let (began, mut pause) = (Instant::now(), FIRST_PAUSE);
-        loop {
-            let left = timeout.saturating_sub(began.elapsed());
-            let (result, status) = call_once(http, request, environment, left).await;
-            let may_pass = result.is_err() && status.is_some_and(|it| PASSING.contains(&it));
-            if !may_pass || began.elapsed() + pause > timeout / 2 {
-                return result;
-            }
-            tokio::time::sleep(pause).await;
-            pause *= 2;
-        }
-    }
 }
 
 /// Also returns the status, if there is an answer.
@@ -199,6 +172,30 @@ pub(crate) fn filled(
     }
     text.push_str(rest);
     Ok(text)
+}
+
+/// A conflict, a lock, a rate limit, and the errors of a gateway.
+const PASSING: [u16; 6] = [409, 423, 429, 502, 503, 504];
+const FIRST_PAUSE: Duration = Duration::from_secs(1);
+
+/// Repeats the request while the server refuses it for the moment. The last one has half of the time.
+pub async fn call_patiently(
+    http: &HttpClient,
+    request: &HttpCall,
+    environment: &Environment,
+    timeout: Duration,
+) -> Result<String, (Outcome, String)> {
+    let (began, mut pause) = (Instant::now(), FIRST_PAUSE);
+    loop {
+        let left = timeout.saturating_sub(began.elapsed());
+        let (result, status) = call_once(http, request, environment, left).await;
+        let may_pass = result.is_err() && status.is_some_and(|it| PASSING.contains(&it));
+        if !may_pass || began.elapsed() + pause > timeout / 2 {
+            return result;
+        }
+        tokio::time::sleep(pause).await;
+        pause *= 2;
+    }
 }
 
 #[cfg(test)]

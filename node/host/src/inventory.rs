@@ -118,7 +118,6 @@ pub(crate) fn is_installed(program: &str) -> bool {
 
 /// Whether a value is one word for TOML and for a shell, and neither an option nor a way out of a folder.
 /// `signs` are allowed besides letters and digits.
-#[doc(hidden)]
 pub fn is_plain(value: &str, signs: &str) -> bool {
     value.len() <= 200
         && !value.starts_with('-')

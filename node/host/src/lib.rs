@@ -20,7 +20,6 @@
 //! - [`http_request`], [`ssh`], [`fence`], [`wake_on_lan`]: actions on other hosts, with [`secrets`].
 
 pub mod attempt_journal;
-#[doc(hidden)]
 pub mod changes;
 pub mod checks;
 mod connection;
@@ -37,64 +36,20 @@ pub mod evidence;
 pub mod fence;
 pub mod http_client;
 pub mod http_request;
-/// Items for Hearten's own crates. Only Hearten's own crates use it.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::{
-        changes::{
-            contract::{check_undo, record_useless_undo},
-            coverage::{expected_coverage, recorded_coverage},
-            description::{ServiceDescription, describe_service, logs_of_service},
-            folder::risks_of_folder,
-            internal::{blamed_by_client, save_explanations, unloaded_edit},
-            leftovers::move_aside,
-            local_undo::{keep_versions_as, plan_local_undo, record_now},
-            package_keeper::keep_packages,
-            risks::{RiskSearch, TestPolicy},
-        },
-        checks::{
-            site::expect_sites_of,
-            watched::{count_crashes, record_result},
-        },
-        http_request::internal::call_patiently,
-        managers::{engines::kept_images::keep_earlier_images, systemd::left_down::left_down},
-        name_resolver::NameResolver,
-        process::priority::{raise_priority, with_usual_priority},
-        secrets::passwords::Redacted,
-        services::{
-            healing::{Running, has_served_since, reload_container, reload_unit},
-            largest::memory_hog,
-        },
-        survey::internal::{crontabs, is_own_job},
-        system::internal::refresh_facts,
-        system::{
-            ancestors::{own_ancestors, still_runs},
-            machine::Machine,
-            service_memory::{ask_watch, tell_watch, watch_time},
-        },
-    };
-    pub use protocol_changes::internal::{
-        Coverage, LocalUndo, Outlook, UndoItem, UndoPreview, UndoRequest, earlier,
-    };
-}
 pub mod inventory;
-#[doc(hidden)]
 pub mod lockout;
-mod managers;
-mod name_resolver;
+pub mod managers;
+pub mod name_resolver;
 pub mod notifiers;
 pub mod plugins;
 pub mod process;
 mod recording;
-mod released;
 pub mod secrets;
 pub mod service_watch;
-#[doc(hidden)]
 pub mod services;
 mod sites;
 pub mod ssh;
 pub mod steps;
-#[doc(hidden)]
 pub mod survey;
 pub mod system;
 pub mod wake_on_lan;

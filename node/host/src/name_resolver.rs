@@ -8,7 +8,7 @@ pub struct NameResolver;
 impl Resolve for NameResolver {
     fn resolve(&self, name: Name) -> Resolving {
         Box::pin(async move {
-            let all = node_net::internal::lookup(&format!("{}:0", name.as_str())).await?;
+            let all = node_net::lookup(&format!("{}:0", name.as_str())).await?;
             let all: Addrs = Box::new(all.into_iter());
             Ok(all)
         })

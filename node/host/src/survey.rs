@@ -12,7 +12,7 @@ use node_disk::blocking::run_blocking;
 use protocol::{
     document::{host_probes::CpuTime, spec::CheckSpec},
     text::counted,
-    types::{internal::since, numbered, time::Timestamp},
+    types::{numbered, since, time::Timestamp},
 };
 use serde::{Deserialize, Serialize};
 use std::{
@@ -42,9 +42,9 @@ numbered! {
         5 => notes: Vec<String>, since since::WORK;
         /// The latest events, newest first.
         6 => changes: Vec<crate::changes::TimelineEvent>, since since::RELEASES;
-        7 => coverage: Vec<crate::internal::Coverage>, since since::WAYS_BACK;
+        7 => coverage: Vec<crate::changes::Coverage>, since since::WAYS_BACK;
         /// Only for `discover`. A health report has them otherwise.
-        8 => risks: Vec<protocol::internal::Risk>, since since::RISKS;
+        8 => risks: Vec<protocol::types::risk::Risk>, since since::RISKS;
     }
 }
 
@@ -149,24 +149,13 @@ fn unwatched_crontabs() -> impl Iterator<Item = (PathBuf, usize)> {
     })
 }
 
-pub(crate) mod internal {
-    /// The crontabs of this host, also those that cron skips.
-    pub fn crontabs() -> Vec<std::path::PathBuf> {
-        super::crontabs::all().collect()
-    }
-
-    /// Whether this line of a crontab is a job of an admin that doesn't report yet.
-    pub fn is_own_job(line: &str) -> bool {
-        super::is_own_job(line)
-    }
-}
-
 fn cron_jobs() -> impl Iterator<Item = Unwatched> {
     let all = unwatched_crontabs();
     all.map(|(file, count)| Unwatched::CronJobs { file: file.display().to_string(), count })
 }
 
-pub(crate) fn is_own_job(line: &str) -> bool {
+/// Whether this line of a crontab is a job of an admin that doesn't report yet.
+pub fn is_own_job(line: &str) -> bool {
     line.trim_start().starts_with(|c: char| c.is_ascii_digit() || "*@-".contains(c))
         && !NO_OWN_JOB.iter().any(|sign| line.contains(sign))
 }

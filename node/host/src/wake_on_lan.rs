@@ -13,7 +13,6 @@ use tokio::net::UdpSocket;
 
 /// Why a host was not woken.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum WakeError {
     #[error("the packet cannot be sent to {to}: {reason}")]
     NotSent { to: SocketAddr, reason: String },
@@ -43,11 +42,6 @@ pub async fn send(mac: [u8; 6], broadcast: SocketAddr) -> Result<String, WakeErr
     }
     let mac = mac.map(|byte| format!("{byte:02x}")).join(":");
     Ok(format!("the packet that wakes {mac} was sent to {broadcast} {TIMES} times"))
-}
-
-#[deprecated = "use `send`, whose error is an enum"]
-pub async fn wake(mac: [u8; 6], broadcast: SocketAddr) -> Result<String, String> {
-    send(mac, broadcast).await.map_err(|error| error.to_string())
 }
 
 fn packet(mac: [u8; 6]) -> Vec<u8> {

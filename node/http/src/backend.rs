@@ -11,7 +11,7 @@ use node_api::{
 use protocol::{
     agent::{Agent, RaftStatus},
     history::{Excerpt, Period},
-    ledger::{internal::WholeLedger, outcome::Outcome},
+    ledger::{outcome::Outcome, whole::WholeLedger},
     record::{Position, Record, check_request::SignedCheckRequest, operator_command::SignedOrder},
     types::{
         id::{IncidentId, Name, PeerId},
@@ -106,13 +106,11 @@ pub trait Backend: Send + Sync {
     async fn found_services(&self) -> Vec<FoundService>;
 
     /// How busy a host is, and what no check sees there. `None` without an answer in this time.
-    #[doc(hidden)]
     async fn survey(&self, _host: PeerId, _within: Duration) -> Option<node_host::survey::Survey> {
         None
     }
 
     /// The cause of an incident, according to its host. `None` without an answer in this time.
-    #[doc(hidden)]
     async fn diagnosis(
         &self,
         _incident: IncidentId,

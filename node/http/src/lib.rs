@@ -19,14 +19,13 @@ pub(crate) mod commit_batcher;
 pub(crate) mod error;
 pub(crate) mod guard;
 pub mod integrations;
-#[doc(hidden)]
-pub mod internal;
 pub mod known_alerts;
 pub(crate) mod lease;
 pub(crate) mod listener;
 pub(crate) mod local_user;
 pub(crate) mod namespace;
 pub(crate) mod request;
+pub mod service_hosts;
 pub(crate) mod state;
 pub mod tls;
 pub mod web;

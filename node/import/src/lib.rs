@@ -18,19 +18,11 @@ mod shell;
 #[cfg(test)]
 mod tests;
 
-pub use cron::{CronOptions, cron};
+pub use cron::{CronOptions, cron, without_crontab_lines};
+pub use cron_line::{runs_twice, without_hook};
+pub use cron_script::{discarded_errors, end_of_guards, job_programs};
+pub use crontab_edit::{CrontabEdit, WatchedJob, unwatched_crontab, watched_crontab};
 pub use monit::monit;
 pub use nrpe::nrpe;
 pub use output::{Import, Note, NoteKind};
-
-/// Items for Hearten's own crates.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::{
-        cron::without_crontab_lines,
-        cron_line::{runs_twice, without_hook},
-        cron_script::{discarded_errors, end_of_guards, job_programs},
-        crontab_edit::{CrontabEdit, WatchedJob, unwatched_crontab, watched_crontab},
-        shell::command_words,
-    };
-}
+pub use shell::command_words;

@@ -18,7 +18,6 @@ const RECIPES: &str = "agent apache applications caddy certificate chrony contai
     rabbitmq redis rolling sites sshd timer timesyncd updates work";
 
 #[derive(Debug, Clone, Default, Serialize)]
-#[non_exhaustive]
 pub struct Import {
     /// TOML.
     pub documents: String,
@@ -30,7 +29,6 @@ pub struct Import {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Note {
     pub file: String,
     pub line: usize,

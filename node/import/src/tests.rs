@@ -383,7 +383,7 @@ fn no_import_copies_a_password_and_the_mesh_gets_no_line_of_a_crontab() {
     let cron = of_cron("0 1 * * * mysqldump -pplum\n0 2 * * * /srv/sync pear\n", Some("root"));
     has(&cron, &["before its command: eval \"$(hearten job run db-1-user-root-mysqldump --cron"]);
     assert!(!format!("{nrpe:?}{monit:?}{cron:?}").contains("plum"));
-    let sent = crate::internal::without_crontab_lines(&cron.documents);
+    let sent = crate::without_crontab_lines(&cron.documents);
     assert!(cron.documents.contains("pear") && !sent.contains("pear"), "{sent}");
     assert_eq!(sent.lines().count(), cron.documents.lines().count());
 }

@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 const RUN_AGAIN: &str = "run the old agents until `hearten status` succeeds, and stop them. Stop the host with the operator's key last";
 
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum MigrationError {
     #[error("{} is not a data directory of format 1: name the directory of the old agent", .0.display())]
     NotFormatOne(PathBuf),

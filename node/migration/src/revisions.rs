@@ -9,10 +9,7 @@ use protocol::{
         valid_documents::ValidDocuments,
         validate::parse_bundle,
     },
-    ledger::{
-        documents::{DocumentStore, Revision},
-        internal::Draft,
-    },
+    ledger::documents::{DocumentStore, Revision, specs::Draft},
     types::document_key::DocumentKey,
 };
 use protocol_compat::files::{FileKind, upgrade};

@@ -9,7 +9,7 @@
 
 use parking_lot::Mutex;
 use protocol::{
-    ledger::internal::gossip_core::SMALL_MESH_MAX,
+    ledger::gossip_core::SMALL_MESH_MAX,
     types::{id::PeerId, peer_info::PeerInfo},
 };
 use serde::{Deserialize, Serialize};
@@ -45,7 +45,6 @@ impl From<&PeerInfo> for Contact {
 pub type Contacts = BTreeMap<PeerId, Contact>;
 
 /// Where a host has proved its key. It counts while the log has the `listed` address for that host.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Route {
     pub listed: SocketAddr,
@@ -53,7 +52,6 @@ pub struct Route {
 }
 
 /// It only has the hosts whose two addresses differ.
-#[doc(hidden)]
 pub type Routes = BTreeMap<PeerId, Route>;
 
 #[derive(Debug)]
@@ -136,13 +134,11 @@ impl Book {
     }
 
     /// The address at which this host is called first, and at which its kernel is probed.
-    #[doc(hidden)]
     pub fn route(&self, peer: PeerId) -> Option<SocketAddr> {
         let (listed, routes) = (self.address(peer)?, self.routes.borrow());
         Some(routes.get(&peer).filter(|it| it.listed == listed).map_or(listed, |it| it.at))
     }
 
-    #[doc(hidden)]
     pub fn set_route(&self, peer: PeerId, route: Route) {
         self.routes.send_if_modified(|all| match route.at == route.listed {
             true => all.remove(&peer).is_some(),
@@ -150,7 +146,6 @@ impl Book {
         });
     }
 
-    #[doc(hidden)]
     pub fn watch_routes(&self) -> watch::Receiver<Routes> {
         self.routes.subscribe()
     }

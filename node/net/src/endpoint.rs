@@ -346,19 +346,16 @@ impl Net {
     }
 
     /// Whether the kernel there answers a ping or a TCP connection. `None` if it can't be asked.
-    #[doc(hidden)]
     pub async fn has_kernel_answered(&self, at: SocketAddr, within: Duration) -> Option<bool> {
         probe::has_kernel_answered(&self.shared, at, within).await
     }
 
     /// Where the packets of a connected peer come from.
-    #[doc(hidden)]
     pub fn seen_at(&self, peer: PeerId) -> Option<SocketAddr> {
         self.shared.seen_at(peer)
     }
 
     /// The address at which the peer's agent answers a new caller. The one in the log is preferred.
-    #[doc(hidden)]
     pub async fn find_entrance(
         &self,
         peer: PeerId,

@@ -81,7 +81,6 @@ pub trait Handler: Send + Sync + 'static {
     }
 
     /// All addresses at which a member may answer.
-    #[doc(hidden)]
     fn addresses_of(&self, _peer: PeerId) -> Vec<SocketAddr> {
         Vec::new()
     }

@@ -99,7 +99,6 @@ pub async fn ask<T>(
 }
 
 /// Like [`ask`]. `build` also gets the address that has answered, and the result has that host.
-#[doc(hidden)]
 pub async fn ask_anywhere<T>(
     addresses: &[SocketAddr],
     token: &Token,

@@ -48,7 +48,6 @@ mod kernel_probe;
 mod names;
 mod own_addresses;
 mod ping_stats;
-mod released;
 mod remote_server;
 mod routes;
 mod runtime;
@@ -61,27 +60,17 @@ mod transport_config;
 pub mod twin;
 mod upkeep;
 
-/// Items for Hearten's own crates. Only Hearten's own crates use it.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::{
-        address_book::{Route, Routes},
-        join_client::ask_anywhere,
-        names::{lookup, resolve},
-        own_addresses::own_addresses,
-        time_limit::run_within,
-    };
-}
-
 #[cfg(test)]
 mod tests;
 
-pub use address_book::{Book, Contact, Contacts};
+pub use address_book::{Book, Contact, Contacts, Route, Routes};
 pub use endpoint::{Net, NetConfig};
 pub use error::NetError;
 pub use frame_stream::{FrameSink, FrameSource};
 pub use handler::{Handler, JoinBinding};
-pub use join_client::{JoinError, ask};
+pub use join_client::{JoinError, ask, ask_anywhere};
+pub use names::{lookup, resolve};
+pub use own_addresses::own_addresses;
 pub use probe::Probed;
-pub use released::gossip_pace;
 pub use stream_kind::StreamKind;
+pub use time_limit::run_within;

@@ -53,9 +53,6 @@ pub enum MonitorEvent {
     Late(Duration),
 }
 
-#[deprecated = "use `MonitorEvent`"]
-pub type Told = MonitorEvent;
-
 struct WatchedPeer {
     /// Silence before this moment does not count.
     since: Instant,

@@ -25,7 +25,6 @@ const CONNECT_TIME: Duration = Duration::from_secs(4);
 const CLOSE_TIME: Duration = Duration::from_millis(10);
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum RemoteError {
     #[error("{0}")]
     Unreachable(String),

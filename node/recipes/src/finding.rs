@@ -7,7 +7,11 @@ use node_host::{
     services::BoundAddress,
 };
 use protocol::{
-    document::{Check, bundle::Source, items::wildcard_fits, parse::parse, spec::CheckSpec},
+    document::{
+        bundle::Source,
+        parse::parse,
+        spec::{CheckSpec, items::wildcard_fits},
+    },
     types::{id::LABEL_BYTES_MAX, verdict::Verdict},
 };
 use serde::{Deserialize, Serialize};
@@ -197,12 +201,7 @@ impl<'a> Finding<'a> {
         Source { file: format!("discovered/{name}.toml"), text: self.recipe.fill(&values) }
     }
 
-    pub fn checks(&self) -> Vec<Check> {
-        self.check_specs().iter().map(CheckSpec::to_released).collect()
-    }
-
     /// Its checks, without the units that others of these recipes are for.
-    #[doc(hidden)]
     pub fn checks_beside(&self, recipes: &[Recipe]) -> Vec<CheckSpec> {
         let mut checks = self.check_specs();
         for check in
@@ -213,7 +212,6 @@ impl<'a> Finding<'a> {
         checks
     }
 
-    #[doc(hidden)]
     pub fn check_specs(&self) -> Vec<CheckSpec> {
         // `plan` reports a recipe that these values break.
         let mut source = self.source(&self.name);

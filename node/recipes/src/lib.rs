@@ -16,7 +16,6 @@
 mod conversion;
 mod finding;
 mod mesh_wide;
-#[doc(hidden)]
 pub mod mesh_wide_plan;
 #[cfg(test)]
 mod mesh_wide_tests;
@@ -24,24 +23,16 @@ mod older_formats;
 mod origin;
 mod plan;
 mod recipe;
-#[doc(hidden)]
 pub mod replacement;
 mod template;
 #[cfg(test)]
 mod tests;
 mod version_marks;
-#[doc(hidden)]
 pub mod versions;
-#[doc(hidden)]
 pub mod watch;
 
 pub use finding::{Finding, HostReport, Trial, findings};
+pub use older_formats::{fit_format, has_healing, text_for_format};
+pub use origin::is_of_recipe;
 pub use plan::{Existing, Host, Plan, Proposal, plan};
 pub use recipe::{FOLDER, Recipe, RecipeError, load};
-
-/// Items for Hearten's own crates.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::older_formats::{fit_format, has_healing, text_for_format};
-    pub use crate::origin::is_of_recipe;
-}

@@ -1,7 +1,7 @@
 //! Before format 9, agents know neither `revive` nor `heal`. Such a mesh keeps the recipes of release 0.4.0.
 
 use crate::recipe::{Recipe, RecipeError};
-use protocol::types::internal::since;
+use protocol::types::since;
 
 /// Each text of today, and that of format 8.
 const WORDS: [(&str, &str); 6] = [

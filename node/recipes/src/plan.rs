@@ -40,7 +40,6 @@ pub struct Existing {
 }
 
 #[derive(Debug, Clone, Default, Serialize)]
-#[non_exhaustive]
 pub struct Plan {
     pub services: Vec<Proposal>,
     /// The findings that get no documents, each with its reason.
@@ -49,13 +48,11 @@ pub struct Plan {
     pub advice: Vec<String>,
     pub sources: Vec<Source>,
     /// The recipes among them that also cover later hosts and services.
-    #[doc(hidden)]
     pub mesh_wide: Vec<String>,
 }
 
 /// A service that is new on some hosts.
 #[derive(Debug, Clone, Serialize)]
-#[non_exhaustive]
 pub struct Proposal {
     /// The name of its first check.
     pub name: String,
@@ -323,7 +320,6 @@ impl Existing {
         from.take_while(move |(key, _)| key.kind == kind).map(|(_, written)| &written.document)
     }
 
-    #[doc(hidden)]
     pub fn checks(&self) -> impl Iterator<Item = CheckSpec> {
         let checks = self.documents.iter().filter(|(key, _)| key.kind == DocumentKind::Check);
         checks.filter_map(|(_, one)| one.spec().as_check().cloned())

@@ -35,7 +35,6 @@ pub(crate) const SHIPPED: &[(&str, &str)] = shipped![
 const NAME_BYTES_MAX: usize = 24;
 
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum RecipeError {
     #[error("{}: {source}", path.display())]
     Unreadable { path: PathBuf, source: io::Error },
@@ -221,19 +220,16 @@ impl Recipe {
     }
 
     /// Makes one of our recipes a standing one. That needs a mesh with format 7.
-    #[doc(hidden)]
     pub const fn make_mesh_wide(&mut self) {
         self.is_mesh_wide = self.file.is_none() && !self.rule.on_request;
     }
 
     /// Whether all hosts of a mesh with this format can read its documents.
-    #[doc(hidden)]
     pub const fn fits_format(&self, format: u32) -> bool {
         self.rule.format <= format
     }
 
     /// Whether it acts without a runbook.
-    #[doc(hidden)]
     pub fn is_guard(&self) -> bool {
         let tables = self.example().text.parse::<toml::Table>().unwrap_or_default();
         let checks = tables.get("check").and_then(toml::Value::as_array);

@@ -1,7 +1,7 @@
 //! The addresses of a host: where it listens, and where other hosts reach it.
 
 use crate::SetupError;
-use node_net::internal::own_addresses;
+use node_net::own_addresses;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
 /// An address in a documentation network (RFC 5737). The route to it is the default route, and
@@ -14,7 +14,6 @@ pub(crate) const ELSEWHERE_V6: SocketAddr =
     SocketAddr::new(IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0xffff, 0, 0, 0, 0, 1)), 9);
 
 /// The default of `--listen`: all addresses of both families.
-#[doc(hidden)]
 pub const EVERYWHERE: SocketAddr = SocketAddr::new(IpAddr::V6(Ipv6Addr::UNSPECIFIED), 4327);
 
 /// A host without an IPv6 address needs no socket for it.
@@ -34,12 +33,11 @@ pub(crate) fn narrowed(listen: SocketAddr, advertise: SocketAddr) -> SocketAddr 
 pub fn resolve(text: &str) -> Result<Vec<SocketAddr>, SetupError> {
     let refusal = |reason: String| SetupError::BadAddress { text: text.to_owned(), reason };
     let found: Vec<SocketAddr> =
-        node_net::internal::resolve(text).map_err(|error| refusal(error.to_string()))?;
+        node_net::resolve(text).map_err(|error| refusal(error.to_string()))?;
     if found.is_empty() { Err(refusal("it has no address".to_owned())) } else { Ok(found) }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum AddressError {
     #[error("{0:?} is not an IP address: write \"10.0.0.5\" or \"10.0.0.5:4327\", not a host name")]
     NotAnIp(String),

@@ -148,7 +148,6 @@ pub fn raise_format(data: &Path, format: Format) -> Result<(), SetupError> {
 }
 
 /// Whether only a later release can read this directory.
-#[doc(hidden)]
 pub fn has_newer_format(data: &Path) -> bool {
     matches!(format_of(data), Err(SetupError::OtherFormat { found, known, .. }) if found > known)
 }

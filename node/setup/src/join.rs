@@ -14,9 +14,8 @@ use crate::{
     known_hosts, peer_info, pinned_trust,
 };
 use node_net::{
-    Contact, Contacts, JoinBinding,
+    Contact, Contacts, JoinBinding, Route, ask_anywhere,
     identity::{PeerKey, Token, peer_id},
-    internal::{Route, ask_anywhere},
 };
 use protocol::{
     record::trust_document::TrustChain,

@@ -3,7 +3,7 @@
 
 use crate::SetupError;
 use node_disk::durable_file::{self, seal, unseal};
-use node_net::{Contacts, internal::Routes};
+use node_net::{Contacts, Routes};
 use serde::{Serialize, de::DeserializeOwned};
 use std::path::Path;
 
@@ -22,12 +22,10 @@ pub fn store(data: &Path, hosts: &Contacts) -> Result<(), SetupError> {
     write(&data.join(HOSTS), hosts)
 }
 
-#[doc(hidden)]
 pub fn load_routes(data: &Path) -> Routes {
     read(&data.join(ROUTES))
 }
 
-#[doc(hidden)]
 pub fn store_routes(data: &Path, routes: &Routes) -> Result<(), SetupError> {
     write(&data.join(ROUTES), routes)
 }

@@ -16,28 +16,20 @@
 
 pub mod address;
 pub mod backup_schedule;
-#[doc(hidden)]
 pub mod certificate;
 pub mod config;
 pub mod connection;
 pub mod data_dir;
 pub mod departure_marker;
-mod false_clone;
+pub mod false_clone;
 pub mod init;
-/// Items for Hearten's own crates.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::false_clone::review_old_marker;
-}
 pub mod join;
 pub mod join_messages;
-#[doc(hidden)]
 pub mod key_place;
 pub mod known_hosts;
 pub mod operator_key;
 pub mod own_address;
 pub mod peer_info;
-#[doc(hidden)]
 pub mod phone_address;
 pub mod pinned_trust;
 pub mod release;

@@ -36,23 +36,7 @@ pub fn info(
     }
 }
 
-#[deprecated = "use `info`"]
-pub fn card(
-    config: &Config,
-    public_key: [u8; 32],
-    raft_id: RaftId,
-    generation: u64,
-    bound: Option<SocketAddr>,
-) -> PeerInfo {
-    info(config, public_key, raft_id, generation, bound)
-}
-
 /// Describes a host that has never run, and so has no Raft store yet.
 pub fn first_info(config: &Config, public_key: [u8; 32]) -> PeerInfo {
     info(config, public_key, RaftId::default(), 0, None)
-}
-
-#[deprecated = "use `first_info`"]
-pub fn first_card(config: &Config, public_key: [u8; 32]) -> PeerInfo {
-    first_info(config, public_key)
 }

@@ -9,11 +9,11 @@ use super::{
     undo::confirm,
 };
 use node_api::{Exit, Failure, views::unified_diff};
-use node_host::{
-    internal::{crontabs, is_own_job},
-    survey::crontabs::why_left_alone,
+use node_host::survey::{
+    crontabs::{self, why_left_alone},
+    is_own_job,
 };
-use node_import::internal::{CrontabEdit, WatchedJob, unwatched_crontab, watched_crontab};
+use node_import::{CrontabEdit, WatchedJob, unwatched_crontab, watched_crontab};
 use node_recipes::Existing;
 use protocol::{
     document::{bundle::Source, source_text::removal},
@@ -50,7 +50,7 @@ fn plan(
         return Err(Failure::new(Exit::Usage, "run this on the host of the crontab"));
     }
     let mut all = Vec::new();
-    for path in if files.is_empty() { crontabs() } else { files } {
+    for path in if files.is_empty() { crontabs::all().collect() } else { files } {
         let path = std::path::absolute(&path).map_err(|error| failure(&path, &error))?;
         let found = edit(&path).map_err(|error| failure(&path, &error))?;
         found.notes.iter().for_each(|it| format::message(&table::one_line(it)));

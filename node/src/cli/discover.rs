@@ -1,6 +1,5 @@
 //! `hearten discover`. The documents go to standard output, and the summary to standard error.
 
-use super::host_choice;
 use super::{
     arguments::DiscoverOptions,
     documents,
@@ -9,26 +8,25 @@ use super::{
         summary::{ROWS_MAX, rest, while_waiting},
         table::{self, cells},
     },
-    recipes,
+    host_choice, recipes,
     session::Session,
 };
 use node_api::{
     Exit, Failure, Query, Request,
-    internal::{CoverageRow, RiskRow, RisksView},
     views::{
         FullMeshView, MeshView, PeerRow, SCHEMA,
+        coverage::CoverageRow,
         discovery::{DiscoveryRow, SAMPLE_MAX, UnwatchedRow},
         documents::RevisionRow,
         envelope::{read, rows},
         full_status::FullStatus,
         past::SourcesView,
+        risks::{RiskRow, RisksView},
         unified_diff,
     },
 };
 use node_recipes::{
-    Existing, Host, Plan, Proposal, Recipe,
-    internal::{fit_format, has_healing},
-    mesh_wide_plan,
+    Existing, Host, Plan, Proposal, Recipe, fit_format, has_healing, mesh_wide_plan,
     replacement::{self, KeptRunbook, Renewal},
     versions::{NewVersion, new_versions},
 };

@@ -10,8 +10,7 @@ use crate::doctor::{addresses, bundle, files};
 use node_api::{
     Exit, Failure, Request,
     finding::{Area, Finding, Level, edit},
-    internal::RisksView,
-    views::envelope::SCHEMA,
+    views::{envelope::SCHEMA, risks::RisksView},
 };
 use node_disk::durable_file::{PRIVATE, write_durably};
 use node_setup::{SetupError, config::Config, data_dir};

@@ -22,7 +22,7 @@ use node_api::{
         protection::ProtectionChange,
     },
 };
-use node_import::internal::without_crontab_lines;
+use node_import::without_crontab_lines;
 use protocol::{
     document::{
         bundle::{Bundle, Canary, SignedBundle, Source},

@@ -18,9 +18,9 @@ use node_api::{
     },
 };
 use protocol::{
-    ledger::internal::extension_selector,
+    ledger::package_holds::rules::extension_selector,
     record::operator_command::Action,
-    types::{id::Name, internal::since},
+    types::{id::Name, since},
 };
 use std::{collections::BTreeMap, path::Path, time::Duration};
 

@@ -240,7 +240,7 @@ pub(super) fn warnings_of_mentions(session: &Session, host: &str) -> Vec<String>
     let is_own_check = |key: &DocumentKey| {
         key.kind == DocumentKind::Check
             && host_choice::document(session, key.clone())
-                .is_ok_and(|it| !node_recipes::internal::is_of_recipe(&it))
+                .is_ok_and(|it| !node_recipes::is_of_recipe(&it))
     };
     match mentions(session, host) {
         Ok(keys) => keys.iter().map(|key| mention(key, host, is_own_check(key))).collect(),

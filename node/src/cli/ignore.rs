@@ -7,15 +7,14 @@ use super::{
 };
 use node_api::{
     Exit, Failure, Query,
-    internal::is_name_of,
-    views::{PeerView, full_status::FullStatus},
+    views::{PeerView, full_status::FullStatus, service_names::is_name_of},
 };
 use protocol::{
     document::problem::did_you_mean,
-    ledger::internal::{IGNORED_LABEL, ignored_in},
+    ledger::ignored::{IGNORED_LABEL, ignored_in},
     types::{
         id::{LABEL_BYTES_MAX, Labels},
-        internal::since,
+        since,
     },
 };
 use std::collections::BTreeSet;

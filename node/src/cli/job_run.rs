@@ -14,7 +14,7 @@ use node_api::{
 };
 use node_daemon::job_spool;
 use node_host::process::job_quote::job_quote;
-use node_import::internal::{command_words, job_programs};
+use node_import::{command_words, job_programs};
 use protocol::types::job::{BODY_BYTES_MAX, Signal};
 use std::{ffi::OsString, panic::resume_unwind, path::Path, thread, time::SystemTime};
 use taps::Taps;

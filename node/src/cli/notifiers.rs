@@ -253,7 +253,7 @@ fn try_out(session: &Session, notifier: &NotifierSpec, values: &Texts) -> Result
     let http = HttpClient::new().map_err(|error| failed(&error))?;
     format::message("sending a test message …");
     let cancel = Default::default();
-    let sending = notifiers::send_spec(&http, &secrets, notifier, &message, &cancel);
+    let sending = notifiers::send(&http, &secrets, notifier, &message, &cancel);
     match runtime.map_err(|error| failed(&error))?.block_on(sending) {
         Ok(answer) => {
             let status = answer.split(':').next().unwrap_or_default();

@@ -7,14 +7,13 @@ use super::{
 };
 use node_api::{
     Exit, Failure, Query, Request, client,
-    host_requests::HostRequest,
-    internal::ChangedPause,
+    host_requests::{ChangedPause, HostRequest},
     views::{MeshView, PausedView, PeerView, envelope::read},
 };
-use node_daemon::{internal::change_saved_pause, local_pause};
+use node_daemon::{local_pause, steps::pause_holders::change_saved_pause};
 use node_setup::data_dir;
 use protocol::{
-    internal::{PauseCaller, PauseChange},
+    agent::local_pause::holders::{PauseCaller, PauseChange},
     record::{
         operator_command::Action,
         pause::{Pause, PauseSource},
@@ -120,7 +119,7 @@ fn send(
     ends_all: bool,
 ) -> Result<(Option<Pause>, &'static str), Failure> {
     pause.validate().map_err(|why| Failure::new(Exit::Usage, why.to_string()))?;
-    let (data, ancestors) = (session.data(), node_host::internal::own_ancestors());
+    let (data, ancestors) = (session.data(), node_host::system::ancestors::own_ancestors());
     let caller = PauseCaller { ancestors, has_terminal: std::io::stdin().is_terminal() };
     let change = PauseChange { pause: pause.clone(), is_quiet, caller, ends_all };
     let is_manual = pause.source == PauseSource::Manual;

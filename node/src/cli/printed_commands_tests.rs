@@ -8,8 +8,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// A step that the agent runs itself, the prefix of a signature, and a value with a checksum.
-const NOT_PARSED: [&str; 3] = ["repair", "report", "connect ADDRESS"];
+/// A step that the agent runs itself, the prefix of a signature, and values that a number can't replace.
+const NOT_PARSED: [&str; 4] = ["repair", "report", "connect ADDRESS", "document show {}"];
 
 /// Comments, characters and bytes are matched only to skip them. In a page, ` (` inserts a value.
 const TOKEN: &str = r##"(?s)//[^\n]*|'(?:\\.|[^\\'])'|(?-u:\b)(?:r#"(.*?)"#|r"([^"]*)"|b"(?:\\.|[^\\"])*")|"((?:\\.|[^\\"])*)"( \()?"##;

@@ -12,10 +12,10 @@ use super::{
 use node_api::{
     Exit, Failure, Query, client,
     host_requests::HostRequest,
-    internal::{RiskRow, RisksView},
     views::{
         envelope::{SCHEMA, read},
         full_status::FullStatus,
+        risks::{RiskRow, RisksView},
     },
 };
 use serde_json::json;
@@ -27,7 +27,7 @@ fn of_this_host(session: &Session) -> Result<RisksView, Failure> {
 /// This host looks now. The others have reported theirs.
 pub(super) fn of_mesh(session: &Session) -> Result<RisksView, Failure> {
     let FullStatus { mesh, risks: mut reported, .. } = session.ask_for(Query::Status)?;
-    if session.is_remote() || mesh.format < protocol::types::internal::since::RISKS.0 {
+    if session.is_remote() || mesh.format < protocol::types::since::RISKS.0 {
         return Ok(RisksView { risks: reported, unchecked: Vec::new() });
     }
     let mut view = of_this_host(session)?;

@@ -11,16 +11,18 @@ use super::{
 use node_api::{
     Exit, Failure, Query, client,
     host_requests::HostRequest,
-    internal::{LinkedService, LogEnd, RisksView, ServiceView, short_name},
     views::{
         PeerView,
         check_history::{Scale, short},
         envelope::read,
+        risks::RisksView,
+        service::{LinkedService, LogEnd, ServiceView},
+        service_names::short_name,
     },
 };
 use protocol::{
     history::{MetricExcerpt, Period, Times},
-    internal::{LogRequest, SignedLogRequest},
+    record::log_request::{LogRequest, SignedLogRequest},
     types::time::{Timestamp, format_span},
 };
 use serde_json::json;

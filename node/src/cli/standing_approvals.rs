@@ -12,15 +12,18 @@ use super::{
 };
 use node_api::{
     Exit, Failure, Query,
-    internal::is_name_of,
-    internal::{ApprovalSubject, StandingApprovalRow},
-    views::{PeerRow, SCHEMA, full_status::FullStatus},
+    views::{
+        PeerRow, SCHEMA,
+        full_status::FullStatus,
+        service_names::is_name_of,
+        standing_approvals::{ApprovalSubject, StandingApprovalRow},
+    },
 };
 use protocol::{
     document::problem::did_you_mean,
     types::{
         id::IncidentId,
-        internal::since,
+        since,
         time::{Timestamp, format_span},
     },
 };

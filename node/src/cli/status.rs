@@ -11,10 +11,9 @@ use super::{
 };
 use node_api::{
     Exit, Failure, Query,
-    internal::is_folded,
     views::{
-        MaintenanceRow, StatusView, envelope::read, full_status::FullStatus, services::ServiceRow,
-        small_mesh,
+        MaintenanceRow, StatusView, envelope::read, full_status::FullStatus,
+        service_names::is_folded, services::ServiceRow, small_mesh,
     },
 };
 use protocol::text::counted;

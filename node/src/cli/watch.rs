@@ -5,9 +5,11 @@ use super::{
     discover, documents, format,
     session::Session,
 };
-use node_api::{Exit, Failure, Query, internal::is_name_of, views::full_status::FullStatus};
-use node_recipes::internal::is_of_recipe;
-use node_recipes::{internal::text_for_format, watch};
+use node_api::{
+    Exit, Failure, Query,
+    views::{full_status::FullStatus, service_names::is_name_of},
+};
+use node_recipes::{is_of_recipe, text_for_format, watch};
 use protocol::document::{
     Document,
     bundle::Source,

@@ -6,7 +6,10 @@ use protocol::{
     codec,
     ledger::slice::Digests,
     record::{Entry, Position},
-    types::id::{PeerId, RaftId},
+    types::{
+        escaped,
+        id::{PeerId, RaftId},
+    },
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -31,8 +34,9 @@ impl Subscription {
     }
 }
 
-/// Further frames are in the module `internal`.
+/// Add variants only at the end.
 #[derive(Debug, Serialize, Deserialize)]
+#[serde(remote = "Self")]
 pub enum Frame {
     Committed(Position, Option<Box<Entry>>),
     /// Part of a ledger that replaces the follower's ledger.
@@ -54,6 +58,10 @@ pub enum Frame {
         last: bool,
     },
 }
+
+escaped!(Frame {
+    0 => (position, entry) [Self::Committed(position, Some(entry))] if entry.record.is_escaped(),
+});
 
 impl From<RaftStatus> for Frame {
     fn from(RaftStatus { term, leader, voters, learners, .. }: RaftStatus) -> Self {

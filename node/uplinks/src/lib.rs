@@ -8,11 +8,6 @@ pub mod backoff;
 pub mod demand;
 pub mod frames;
 pub mod health_relay;
-#[doc(hidden)]
-pub mod internal;
 pub mod receiver;
-mod released;
 pub mod slice_server;
 pub mod uplink;
-
-pub use released::{clock, shared_agent};

@@ -2,16 +2,14 @@
 
 use crate::{
     frames::{Frame, Subscription},
-    internal::{AnyFrame, NewFrame},
     uplink::Uplink,
 };
 use node_net::{FrameSource, NetError};
 use protocol::{
     agent::{Input, RaftStatus},
     codec,
-    internal::{self, AnyEntry, Envelope},
     ledger::{Ledger, slice::SliceUpdate},
-    record::Position,
+    record::{Entry, Position},
     types::id::PeerId,
 };
 use std::time::Duration;
@@ -92,15 +90,6 @@ impl<'a> Receiver<'a> {
 
     /// This method is cancel safe.
     pub async fn next(&mut self) -> Result<Frame, End> {
-        match self.next_any().await? {
-            Envelope::Released(frame) => Ok(frame),
-            Envelope::New(_) => Err(End::Failed("it sent a frame of a newer format")),
-        }
-    }
-
-    /// Like [`Self::next`], with the frames of all formats.
-    #[doc(hidden)]
-    pub async fn next_any(&mut self) -> Result<AnyFrame, End> {
         let (uplink, voter) = (self.uplink, self.voter());
         let is_large = uplink.agent.lock().context().gossip_core().is_some();
         if is_large && self.asked_for_whole != (self.may_vote || uplink.demand.is_active()) {
@@ -127,33 +116,24 @@ impl<'a> Receiver<'a> {
 
     /// Returns the state of the Raft group if the frame has it.
     pub async fn take(&mut self, frame: Frame) -> Result<Option<RaftStatus>, End> {
-        self.take_any(frame.into()).await
-    }
-
-    /// Like [`Self::take`], for a frame of any format.
-    #[doc(hidden)]
-    pub async fn take_any(&mut self, frame: AnyFrame) -> Result<Option<RaftStatus>, End> {
         let agent = &self.uplink.agent;
         if !self.may_vote {
             self.uplink.turn_to(self.voter());
         }
         self.has_frames = true;
         match frame {
-            Envelope::Released(Frame::RaftStatus { term, leader, voters, learners }) => {
+            Frame::RaftStatus { term, leader, voters, learners } => {
                 return Ok(Some(RaftStatus { term, leader, leads: false, voters, learners }));
             }
-            Envelope::Released(Frame::Committed(position, entry)) => {
-                self.commit(position, entry.map(|entry| (*entry).into())).await
+            Frame::Committed(position, entry) => {
+                self.commit(position, entry.map(|entry| *entry)).await
             }
-            Envelope::New(NewFrame::Committed(position, entry)) => {
-                self.commit(position, Some(*entry)).await
-            }
-            Envelope::Released(Frame::Snapshot { part, last }) => {
+            Frame::Snapshot { part, last } => {
                 let Some(bytes) = self.collect(&part, last)? else { return Ok(None) };
                 self.next_ledger = Some(decode_snapshot(bytes).await.ok_or(INVALID)?);
             }
-            Envelope::Released(Frame::Slice { .. }) if self.asked_for_whole => return Err(INVALID),
-            Envelope::Released(Frame::Slice { part, last }) => {
+            Frame::Slice { .. } if self.asked_for_whole => return Err(INVALID),
+            Frame::Slice { part, last } => {
                 if let Some(bytes) = self.collect(&part, last)? {
                     self.update_slice(codec::decode(&bytes).map_err(|_malformed| INVALID)?).await;
                 }
@@ -169,11 +149,11 @@ impl<'a> Receiver<'a> {
         Ok(None)
     }
 
-    async fn commit(&mut self, position: Position, entry: Option<AnyEntry>) {
+    async fn commit(&mut self, position: Position, entry: Option<Entry>) {
         match (&mut self.next_ledger, entry) {
-            (None, entry) => self.uplink.agent.send_any(internal::committed(position, entry)).await,
+            (None, entry) => self.uplink.agent.send(Input::Committed { position, entry }).await,
             // A refusal is a result like any other.
-            (Some(ledger), Some(entry)) => drop(ledger.apply_any(position, &entry)),
+            (Some(ledger), Some(entry)) => drop(ledger.apply(position, &entry)),
             (Some(ledger), None) => ledger.skip(position),
         }
     }

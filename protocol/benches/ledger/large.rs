@@ -175,6 +175,7 @@ impl Large {
                     part: Part::Act,
                     start_by,
                     until,
+                    claim: None,
                 },
             ),
             (peer, Record::Reported { incident, attempt: 1, report }),

@@ -9,9 +9,9 @@ use crate::{
     touch::{Author, Touch, TouchKind},
     version::{Kind, State, Subject},
 };
-use protocol_types::internal::text_order::reorders_text;
 use protocol_types::{
     text::counted,
+    text_order::reorders_text,
     time::{Timestamp, format_span},
 };
 use std::{collections::BTreeSet, time::Duration};

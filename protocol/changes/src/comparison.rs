@@ -15,7 +15,7 @@ use crate::{
     version::{Kind, Subject},
 };
 use protocol_types::{
-    internal::shared_change::EditId,
+    shared_change::EditId,
     text::{counted, printable},
 };
 use std::{

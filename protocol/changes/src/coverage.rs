@@ -6,7 +6,7 @@ use crate::{
     service::{Scope, Service},
     version::{Kind, Subject},
 };
-use protocol_types::{internal::since, numbered};
+use protocol_types::{numbered, since};
 
 const PATH_CHARACTERS_MAX: usize = 100;
 

@@ -1,11 +1,7 @@
 //! The cause of a failure, and the way to undo the change that it names.
 
 use crate::version::State;
-use protocol_types::{
-    codec,
-    internal::{shared_change::EditId, since},
-    numbered,
-};
+use protocol_types::{codec, numbered, shared_change::EditId, since};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 

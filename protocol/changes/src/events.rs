@@ -8,8 +8,7 @@ use crate::{
     version::{Kind, Subject},
 };
 use protocol_types::{
-    internal::since,
-    numbered,
+    numbered, since,
     text::counted,
     time::{Timestamp, format_span},
 };

@@ -1,4 +1,4 @@
-//! Lists the changes on a host, and finds the one that may explain a failure. Only Hearten's own crates use it.
+//! Lists the changes on a host, and finds the one that may explain a failure.
 //!
 //! A host keeps the versions of its files, and the times at which each service has loaded them. The last good state
 //! of a service is what it had loaded when its check last passed. So an edit that is not loaded yet never counts as good.
@@ -18,8 +18,6 @@
 //! - `shared` names a change for other hosts, and `comparison` finds the lines in which a healthy host differs.
 //! - `next_start` says whether a service that runs would start again, and `unloaded` which changes that start would load.
 //! - `lockout` decides when a change of the network has cut the host off, and what goes back.
-
-#![doc(hidden)]
 
 mod change;
 pub mod comparison;
@@ -66,39 +64,30 @@ mod visitors;
 mod way_back;
 mod writers;
 
-/// Items for Hearten's own crates.
-pub mod internal {
-    pub use crate::{
-        change::Relations,
-        coverage::{Coverage, coverage_of},
-        credentials::has_replaced_password,
-        definition::ContainerVersion,
-        events::{Event, EventKind, TimelineEvent, loads_text},
-        host_names::HostNames,
-        kept_images::{Image, ImageChoice, ImageHost, KeptImages},
-        kept_packages::{KeptPackage, PackageDisk},
-        local_undo::{LocalUndo, NoWayBack, Record, UndoItem, UndoPreview, UndoRequest},
-        next_start::{Lack, NextStart, Outlook, OwnTest, StartHost, TestRun},
-        owners::{RECURSION_TAKES, is_of_same_file, is_recursive},
-        passwords::{Given, places_of_parts},
-        plan::{Obstacle, Operation, Plan, Planner},
-        pointers::is_read_by_all,
-        ranking::{Basis, findings_with_plans},
-        renames::other_path,
-        suspects::earlier,
-        touch::{Author, Touch, TouchKind, UNDO_UNIT},
-        unloaded::{LoadTimes, NewerFile, NextLoad},
-        useless_undos::UselessUndos,
-        values::{is_code, shown_command},
-        visitors::{ServerAddresses, without_private_parts},
-        way_back::other_edit,
-    };
-}
-
-pub use change::{Change, Host};
+pub use change::{Change, Host, Relations};
+pub use coverage::{Coverage, coverage_of};
+pub use credentials::has_replaced_password;
+pub use definition::ContainerVersion;
 pub use diagnosis::{Diagnosis, Difference, Undo};
+pub use events::{Event, EventKind, TimelineEvent, loads_text};
 pub use history::{History, Sighting};
-pub use passwords::Passwords;
-pub use ranking::{Failure, Findings, ServiceNow};
+pub use host_names::HostNames;
+pub use kept_images::{Image, ImageChoice, ImageHost, KeptImages};
+pub use kept_packages::{KeptPackage, PackageDisk};
+pub use local_undo::{LocalUndo, NoWayBack, Record, UndoItem, UndoPreview, UndoRequest};
+pub use next_start::{Lack, NextStart, Outlook, OwnTest, StartHost, TestRun};
+pub use owners::{RECURSION_TAKES, is_of_same_file, is_recursive};
+pub use passwords::{Given, Passwords, places_of_parts};
+pub use plan::{Obstacle, Operation, Plan, Planner};
+pub use pointers::is_read_by_all;
+pub use ranking::{Basis, Failure, Findings, ServiceNow, findings_with_plans};
+pub use renames::other_path;
 pub use service::{Mentions, Role, Root, Scope, Service, Services};
+pub use suspects::earlier;
+pub use touch::{Author, Touch, TouchKind, UNDO_UNIT};
+pub use unloaded::{LoadTimes, NewerFile, NextLoad};
+pub use useless_undos::UselessUndos;
+pub use values::{is_code, shown_command};
 pub use version::{Kind, State, Subject};
+pub use visitors::{ServerAddresses, without_private_parts};
+pub use way_back::other_edit;

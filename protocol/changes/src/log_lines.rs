@@ -1,6 +1,6 @@
 //! Finds the lines of a log that a service didn't write while it was well.
 
-use protocol_types::internal::report::Server;
+use protocol_types::report::Server;
 use regex::Regex;
 use std::{collections::BTreeSet, sync::LazyLock};
 

@@ -16,7 +16,7 @@ use crate::{
 };
 use protocol_documents::redaction::without_passwords;
 use protocol_types::{
-    internal::shared_change::{EditId, Packages},
+    shared_change::{EditId, Packages},
     text::counted,
     time::Timestamp,
 };

@@ -1,6 +1,6 @@
 //! A service that has run: its files, its ports, and when it has loaded them.
 
-use protocol_types::{internal::report::Server, time::Timestamp};
+use protocol_types::{report::Server, time::Timestamp};
 use regex::Regex;
 use serde::{Deserialize, Serialize};
 use std::{

@@ -11,7 +11,7 @@ use crate::{
     suspects::{ONE_CHANGE_WITHIN, Ranked, UNNAMED_WITHIN, earlier},
     version::{Kind, State, Subject},
 };
-use protocol_types::internal::shared_change::{EditId, Packages};
+use protocol_types::shared_change::{EditId, Packages};
 
 /// Each failing check reports them. More suspects would also hold too many harmless updates.
 const PACKAGES_MAX: usize = 8;

@@ -11,43 +11,36 @@ use std::time::Duration;
 pub const REPAIR: [&str; 2] = ["hearten", "repair"];
 
 /// A program follows, which starts a service that has no manager. It only runs while the check still fails.
-#[doc(hidden)]
 pub const START_WITH: [&str; 3] = [REPAIR[0], REPAIR[1], "start-with"];
 
 /// The program and its arguments, if this command begins with [`START_WITH`].
-#[doc(hidden)]
 pub fn start_program(command: &Command) -> Option<&[String]> {
     let command = RepairCommand::of(command).filter(|it| it.repair() == Some(Repair::StartWith))?;
     Some(command.arguments).filter(|program| !program.is_empty())
 }
 
 /// Whether the agent carries it out with the manager of the service, which knows who has ended it.
-#[doc(hidden)]
 pub fn is_built_in(command: &Command) -> bool {
     RepairCommand::of(command).is_some() && start_program(command).is_none()
 }
 
 impl Step {
     /// Whether it is `hearten repair` for a unit or a container.
-    #[doc(hidden)]
     pub fn is_built_in_repair(&self) -> bool {
         self.action.command().is_some_and(is_built_in)
     }
 
     /// Whether it is `hearten repair undo`.
-    #[doc(hidden)]
     pub fn is_undo(&self) -> bool {
         self.repair() == Some(Repair::Undo)
     }
 
     /// Whether it is `hearten repair restart` or `heal`.
-    #[doc(hidden)]
     pub fn is_restart(&self) -> bool {
         matches!(self.repair(), Some(Repair::Restart | Repair::Heal))
     }
 
     /// Whether all that it does is to make its host boot.
-    #[doc(hidden)]
     pub fn only_boots_host(&self) -> bool {
         let boots = matches!(&self.action, Action::Fence(fence) if fence.power != Power::Off)
             || matches!(self.action, Action::Wake(_))
@@ -59,7 +52,6 @@ impl Step {
         RepairCommand::of(self.action.command()?)?.repair()
     }
 
-    #[doc(hidden)]
     pub fn has_start_program(&self) -> bool {
         self.action.command().and_then(start_program).is_some()
     }
@@ -67,7 +59,6 @@ impl Step {
 
 impl Runbook {
     /// Whether this step can't undo a stop unless a person agrees.
-    #[doc(hidden)]
     pub fn is_careful(&self, step: &Step) -> bool {
         self.mode != Mode::Auto
             || step.approve.is_some()
@@ -76,7 +67,6 @@ impl Runbook {
     }
 
     /// Whether its first step starts a crashed service on the affected host, and needs no approval.
-    #[doc(hidden)]
     pub fn starts_after_a_crash(&self) -> bool {
         let Some(step) = self.steps.first() else { return false };
         let is_plain =
@@ -92,18 +82,15 @@ impl Runbook {
     }
 
     /// Whether the wait between two starts begins short. A cooldown other than the default always holds.
-    #[doc(hidden)]
     pub fn has_growing_cooldown(&self) -> bool {
         self.cooldown == Duration::from_secs(60) && self.starts_after_a_crash()
     }
 
     /// Whether it does more than notify people, or record what it would do.
-    #[doc(hidden)]
     pub fn acts(&self) -> bool {
         self.mode != Mode::Shadow && self.steps.iter().any(|step| step.tells().is_none())
     }
 
-    #[doc(hidden)]
     pub fn respects_stops(&self) -> bool {
         self.steps.iter().all(|step| self.is_careful(step))
     }

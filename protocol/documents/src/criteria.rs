@@ -7,7 +7,6 @@ use std::time::Duration;
 
 /// How a check verifies its server.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct TlsOptions {
     /// Replaces the host of the URL in everything but the address of the connection.
     pub server_name: Option<String>,

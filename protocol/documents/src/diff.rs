@@ -39,7 +39,6 @@ pub fn difference(
 }
 
 /// Like [`difference`]. A document that `differs` has changed, even if it is stored alike.
-#[doc(hidden)]
 pub fn changes(
     before: &BTreeMap<DocumentKey, Document>,
     after: &BTreeMap<DocumentKey, Document>,

@@ -5,7 +5,7 @@ use protocol_types::word_enum;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-pub use crate::released::probe::{
+pub use crate::stored::probe::{
     ContainerProbe, DiskOptions, FileOptions, ItemRules, LogProbe, ProcessOptions,
 };
 
@@ -28,7 +28,6 @@ pub enum LogSource {
 
 /// Thresholds in percent, for the average over a period.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Average {
     pub percent: Thresholds,
     pub over: Duration,

@@ -6,13 +6,12 @@
 //! [`validate`] checks them against each other, and [`problem`] describes mistakes. [`diff`]
 //! compares two sets of documents, and [`bundle`] is what an operator signs.
 //!
-//! Hearten itself decides by the types in `spec`, which can grow. `released` has the frozen forms
-//! that are stored and published.
+//! Hearten itself decides by the types in `spec`, which can grow. `stored` has the forms
+//! that a ledger keeps.
 
 pub mod agentless_host;
 pub mod anomaly;
 pub mod bundle;
-#[doc(hidden)]
 pub mod careful_steps;
 pub mod command;
 mod criteria;
@@ -20,12 +19,9 @@ pub mod diff;
 pub mod evidence;
 pub mod host;
 pub mod host_facts;
-#[doc(hidden)]
 pub mod host_index;
 pub mod host_power;
 pub mod host_probes;
-#[doc(hidden)]
-pub mod internal;
 pub mod ladder;
 pub mod limits;
 pub mod maintenance;
@@ -40,8 +36,6 @@ pub mod probe;
 pub mod problem;
 pub mod redaction;
 pub mod regex;
-mod released;
-#[doc(hidden)]
 pub mod repair;
 pub mod runbook;
 pub mod schema;
@@ -55,8 +49,8 @@ pub mod signatures;
 pub mod smtp;
 mod source;
 pub mod source_text;
-#[doc(hidden)]
 pub mod spec;
+mod stored;
 pub mod stream;
 mod table_macro;
 pub mod template;
@@ -83,7 +77,6 @@ pub use probe::{
     JobProbe, Jobs, LoadProbe, PluginProbe, Probe, ProcessProbe, Quorum, Setting, SmartProbe,
 };
 pub use regex::Pattern;
-pub use released::{check, items, later_formats};
 pub use runbook::{
     Action, Approve, Breaker, By, Effect, HttpCall, LOCAL_STEPS_MAX, Mode, On, OnUnknown, Param,
     ParamKind, ParamSource, Repeat, Retry, Rollout, Runbook, SignalField, Step, StepOptions,
@@ -94,7 +87,8 @@ pub use self_check::{Measured, MeshProbe};
 pub use service_hours::ServiceHours;
 pub use severity::Severity;
 pub use smtp::{Login, Mail, Security};
+pub use stored::{check, marks};
 pub use stream::{Begin, Case, Mapping, Mechanism, Stream, Tls};
 pub use template::{Template, TemplateError};
 
-pub use released::document::Document;
+pub use stored::document::Document;

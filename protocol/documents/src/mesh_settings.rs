@@ -4,7 +4,7 @@ use protocol_types::word_enum;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-pub use crate::released::document::LaterSettings;
+pub use crate::stored::document::LaterSettings;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MeshSettings {

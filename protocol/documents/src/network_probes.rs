@@ -3,14 +3,13 @@
 use protocol_types::word_enum;
 use serde::{Deserialize, Serialize};
 
-pub use crate::released::probe::{DnsProbe, RequestOptions, SocketProbe, Viewpoints};
+pub use crate::stored::probe::{DnsProbe, RequestOptions, SocketProbe, Viewpoints};
 
 /// Begins the address of a Unix socket.
 pub const UNIX: &str = "unix://";
 
 /// The paths of a client certificate and its key, both in PEM.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ClientIdentity {
     pub certificate: String,
     pub key: String,
@@ -18,7 +17,6 @@ pub struct ClientIdentity {
 
 /// A field that an answer must have.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct JsonTest {
     /// A JSON pointer.
     pub at: String,

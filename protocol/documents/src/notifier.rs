@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 pub use crate::limits::{Bounds, GROUP_MIN, Limits};
 pub use crate::mesh_settings::{CheckIn, CheckInMethod, LaterSettings, MeshSettings};
 
-pub use crate::released::document::NotifierOptions;
+pub use crate::stored::document::NotifierOptions;
 
-pub use crate::released::channel::Channel;
+pub use crate::stored::channel::Channel;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Notifier {

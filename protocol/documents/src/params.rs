@@ -8,7 +8,6 @@ use regex_lite::Regex;
 
 /// Why a value does not fit its parameter.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum ParamError {
     #[error("must be printable text of up to {VALUE_BYTES_MAX} bytes")]
     NotPrintable,
@@ -62,11 +61,6 @@ pub fn check_value(param: &Param, value: &str) -> Result<(), ParamError> {
         Some(Err(why)) => Err(ParamError::InvalidPattern(why)),
         Some(Ok(_)) | None => Ok(()),
     }
-}
-
-#[deprecated = "use `check_value`, whose error is an enum"]
-pub fn fits(param: &Param, value: &str) -> Result<(), String> {
-    check_value(param, value).map_err(|error| error.to_string())
 }
 
 #[cfg(test)]

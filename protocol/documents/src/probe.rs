@@ -12,7 +12,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 pub use crate::criteria::{Expiry, TextMatch, Thresholds, TlsOptions};
 
-pub use crate::released::probe::{
+pub use crate::stored::probe::{
     AggregateProbe, DiskProbe, FileProbe, HttpProbe, IcmpProbe, JobProbe, LoadProbe, PluginProbe,
     Probe, ProcessProbe, SmartProbe,
 };

@@ -84,7 +84,6 @@ pub fn without_passwords(line: &str) -> String {
 }
 
 /// Where the form of a text shows a password, in rising order. These are the passwords that no file of the host has.
-#[doc(hidden)]
 pub fn password_places(text: &str) -> impl Iterator<Item = Range<usize>> {
     static PASSWORD: LazyLock<Regex> = LazyLock::new(|| {
         let key =
@@ -111,7 +110,6 @@ pub fn password_places(text: &str) -> impl Iterator<Item = Range<usize>> {
 }
 
 /// Whether it is a path in one of the usual top folders.
-#[doc(hidden)]
 pub fn is_place(value: &str) -> bool {
     const TOP: [&str; 20] = [
         "bin", "boot", "data", "dev", "etc", "home", "lib", "lib64", "media", "mnt", "opt", "proc",

@@ -13,7 +13,6 @@ use std::{
 
 /// Why a text is no pattern.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum PatternError {
     #[error("it has {0} bytes; at most {PATTERN_BYTES_MAX} fit")]
     TooLong(usize),
@@ -46,11 +45,6 @@ impl Pattern {
         let holder = OnceLock::new();
         holder.get_or_init(|| Some(Arc::new(compiled)));
         Ok(Self { text: text.to_owned(), compiled: holder })
-    }
-
-    #[deprecated = "use `compile`, whose error is an enum"]
-    pub fn parse(text: &str) -> Result<Self, String> {
-        Self::compile(text).map_err(|error| error.to_string())
     }
 
     pub fn as_str(&self) -> &str {

@@ -14,7 +14,7 @@ use protocol_types::{
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, time::Duration};
 
-pub use crate::released::runbook::{Action, On, StepOptions};
+pub use crate::stored::runbook::{Action, On, StepOptions};
 
 /// What to do about a trigger: evidence to collect, steps to run, and limits.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -19,7 +19,6 @@ impl Selector {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum TriggerScopeError {
     #[error("its check is about a group or a job")]
     GroupOrJob,

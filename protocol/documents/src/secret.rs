@@ -35,7 +35,6 @@ impl Secret {
     }
 
     /// Like [`Self::sealed_for`], but needs no search unless the host was renamed.
-    #[doc(hidden)]
     pub fn sealed_for_host(&self, host: &PeerInfo) -> Option<&SealedValue> {
         let named = self.recipients.get(host.name.as_str());
         named
@@ -48,7 +47,6 @@ impl Secret {
     }
 
     /// The text for recipients that have the key to this value.
-    #[doc(hidden)]
     pub fn to_toml_with(&self, value: &[u8]) -> String {
         self.text(&format!("value = \"{}\"\n", BASE64.encode(value)))
     }
@@ -64,7 +62,6 @@ impl Secret {
 }
 
 /// The text of [`Secret::to_toml_with`], with a hash in the place of its recipients. Operators sign this form.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Abridged {
     pub name: Name,
@@ -98,7 +95,6 @@ fn after_value(text: &str) -> Option<(Name, &str)> {
 }
 
 /// A value that is encrypted once for all recipients.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SharedValue(pub Vec<u8>);
 

@@ -9,22 +9,7 @@ use std::{
 };
 
 /// The label that has the name of a host, unless a user has set it.
-#[doc(hidden)]
 pub const HOST_LABEL: &str = "host";
-
-/// Items for Hearten's own crates.
-#[doc(hidden)]
-pub mod internal {
-    use crate::selector::{Condition, HOST_LABEL, Selector};
-
-    /// It has the marks of the conditions for which a host has no label `host`, although it has got its name as one.
-    pub const NAME_HIDDEN_LABEL: &str = "name_hidden_from";
-
-    /// Such as `{host=kvm-1}`. It is stored.
-    pub fn mark_of(condition: &Condition) -> String {
-        format!("{{{}}}", Selector([(HOST_LABEL.to_owned(), condition.clone())].into()))
-    }
-}
 
 /// Matches hosts whose labels meet all of these conditions. An empty selector matches all hosts.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -77,9 +62,7 @@ impl Selector {
     pub fn fits(&self, labels: &Labels) -> bool {
         let fits = |(key, condition): (&String, &Condition)| {
             let is_hidden = key == HOST_LABEL
-                && labels
-                    .get(internal::NAME_HIDDEN_LABEL)
-                    .is_some_and(|it| it.contains(&internal::mark_of(condition)));
+                && labels.get(NAME_HIDDEN_LABEL).is_some_and(|it| it.contains(&mark_of(condition)));
             condition.fits(labels.get(key).filter(|_| !is_hidden).map(String::as_str))
         };
         self.0.iter().all(fits)
@@ -110,6 +93,14 @@ impl fmt::Display for Selector {
         }
         Ok(())
     }
+}
+
+/// It has the marks of the conditions for which a host has no label `host`, although it has got its name as one.
+pub const NAME_HIDDEN_LABEL: &str = "name_hidden_from";
+
+/// Such as `{host=kvm-1}`. It is stored.
+pub fn mark_of(condition: &Condition) -> String {
+    format!("{{{}}}", Selector([(HOST_LABEL.to_owned(), condition.clone())].into()))
 }
 
 #[cfg(test)]

@@ -18,11 +18,6 @@ impl Severity {
         ["severity", "level"].iter().find_map(|key| Self::meant(labels.get(*key)?))
     }
 
-    #[deprecated = "use `of_labels`"]
-    pub fn told(labels: &Labels) -> Option<Self> {
-        Self::of_labels(labels)
-    }
-
     /// Maps the words of other systems to a severity.
     fn meant(word: &str) -> Option<Self> {
         const CRITICAL: [&str; 14] = [

@@ -22,7 +22,6 @@ pub struct Written {
 }
 
 impl Written {
-    #[doc(hidden)]
     pub fn spec(&self) -> Spec {
         let source = Source { file: self.file.clone(), text: self.text.clone() };
         let parsed = parse(&source).into_iter().flatten().find(|one| one.document == self.document);
@@ -30,7 +29,6 @@ impl Written {
     }
 
     /// Whether both mean the same. Equal stored documents don't show that.
-    #[doc(hidden)]
     pub fn is_like(&self, other: &Self) -> bool {
         self.document == other.document && (self.text == other.text || self.spec() == other.spec())
     }

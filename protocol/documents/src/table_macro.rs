@@ -70,13 +70,13 @@ macro_rules! table {
 }
 pub(crate) use table;
 
-/// Lets a spec stand in for its released part, so that its readers see all keys in one place.
+/// Lets a spec stand in for its stored part, so that its readers see all keys in one place.
 macro_rules! extends {
-    ($spec:ident.$field:ident: $released:ty) => {
+    ($spec:ident.$field:ident: $stored:ty) => {
         impl std::ops::Deref for $spec {
-            type Target = $released;
+            type Target = $stored;
 
-            fn deref(&self) -> &$released {
+            fn deref(&self) -> &$stored {
                 &self.$field
             }
         }

@@ -53,7 +53,6 @@ impl ValidDocuments {
         hosts.filter_map(|(key, origin)| Some((key, *origin, *self.files.get(origin)?)))
     }
 
-    #[doc(hidden)]
     pub fn without_hosts(mut self) -> Self {
         self.documents.retain(|key, _| key.kind != DocumentKind::Host);
         self.forget_unused_files();

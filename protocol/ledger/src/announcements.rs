@@ -5,11 +5,11 @@ use crate::{
     outcome::{Context, Effect, Outcome},
 };
 use protocol_documents::Severity;
-use protocol_records::internal::Announcement;
+use protocol_records::announcement::Announcement;
 use protocol_types::{
     id::{Labels, Name, PeerId},
-    internal::risk::RiskId,
     refusal::Refusal,
+    risk::RiskId,
     time::Timestamp,
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,11 +18,11 @@ pub const SAID_RISKS_MAX: usize = 50_000;
 
 /// Each with whether it was near.
 pub const fn said_risks(ledger: &Ledger) -> &BTreeMap<(PeerId, RiskId), bool> {
-    &ledger.new.said_risks
+    &ledger.said_risks
 }
 
 pub const fn week_began_at(ledger: &Ledger) -> Option<Timestamp> {
-    ledger.new.week_began_at
+    ledger.week_began_at
 }
 
 /// The notifiers for a message without a runbook, about a host with these labels.
@@ -33,7 +33,7 @@ pub fn notifiers_for(ledger: &Ledger, labels: &Labels, severity: Severity) -> BT
 }
 
 pub(crate) fn record(ledger: &mut Ledger, context: &Context, told: &Announcement) -> Outcome {
-    let said = &mut ledger.new.said_risks;
+    let said = &mut ledger.said_risks;
     let new = told.said.iter().filter(|(peer, id, _)| !said.contains_key(&(*peer, *id)));
     if said.len() + new.count() > SAID_RISKS_MAX {
         let why = "there are too many risks".to_owned();
@@ -44,7 +44,7 @@ pub(crate) fn record(ledger: &mut Ledger, context: &Context, told: &Announcement
     }
     said.extend(told.said.iter().map(|(peer, id, is_near)| ((*peer, *id), *is_near)));
     if told.begins_week {
-        ledger.new.week_began_at = Some(context.at);
+        ledger.week_began_at = Some(context.at);
     }
     Ok(Effect::Done)
 }

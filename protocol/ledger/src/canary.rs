@@ -37,7 +37,6 @@ impl Ledger {
     }
 
     /// A check as this host runs it.
-    #[doc(hidden)]
     pub fn check_spec_for(&self, peer: PeerId, name: &Name) -> Option<&CheckSpec> {
         let check = self.documents_for(peer).check_spec(name)?;
         Some(self.roster.current_or_former(peer).map_or(check, |host| check.for_host(&host.labels)))

@@ -8,17 +8,16 @@ use crate::{
     documents::{DocumentStore, Revision},
 };
 use data_encoding::BASE64_NOPAD;
-use protocol_types::{codec, format::Format, internal::since};
+use protocol_types::{codec, format::Format, since};
 
 /// No release has this format, so an older one refuses to restore a cover.
 pub const FORMAT_OF_COVER: Format = Format(3);
 
 impl Ledger {
     /// Encodes it for a command of any release. A `Ledger` of this release decodes as the real one.
-    #[doc(hidden)]
     pub fn encode_for_any_release(&self) -> Vec<u8> {
         let bytes = codec::encode(self);
-        if self.format < since::ENVELOPES {
+        if self.format < since::ESCAPES {
             return bytes;
         }
         // Those commands also read these parts, to copy the audit log and to describe the backup.

@@ -94,7 +94,7 @@ pub(super) fn permit(
     if targets.any(|target| target != incident.peer && group.contains(&target)) {
         return Err(Refusal::OneAtATime { healthy, of });
     }
-    let useless = ledger.later.results.useless(&plan.name);
+    let useless = ledger.repair_results.useless(&plan.name);
     let Some(useless) = useless.filter(|series| series.length >= SLOW_AFTER) else { return Ok(()) };
     let wait = SLOW_WAIT.saturating_mul(1 << (useless.length - SLOW_AFTER).min(8)).min(HOUR);
     let until = useless.latest.plus(wait);

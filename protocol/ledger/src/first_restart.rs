@@ -1,7 +1,7 @@
 //! If the same check fails on several hosts, they may share a cause that no restart cures. So one host tries it first.
 
 use crate::{Ledger, incident::Incident};
-use protocol_documents::internal::heals_unasked;
+use protocol_documents::repair::heals_unasked;
 use protocol_types::{
     incident_state::IncidentState, outcome::Outcome, refusal::Refusal, time::Timestamp,
 };

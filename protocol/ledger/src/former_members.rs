@@ -1,7 +1,7 @@
 //! Deletes hosts that have left, so that a fleet whose machines come and go doesn't fill the roster.
 
 use crate::Ledger;
-use protocol_types::{id::PeerId, internal::since, member::MemberStatus, time::Timestamp};
+use protocol_types::{id::PeerId, member::MemberStatus, since, time::Timestamp};
 use std::{collections::BTreeSet, time::Duration};
 
 const DAY: Duration = Duration::from_secs(24 * 3_600);
@@ -34,8 +34,8 @@ pub(crate) fn delete_old_ones(ledger: &mut Ledger, before: Timestamp) {
     old.retain(|peer| !ledger.mesh.as_ref().is_some_and(|mesh| mesh.trust.may_vote(*peer)));
     for peer in old {
         ledger.roster.0.remove(peer);
-        ledger.later.pauses.remove(&peer);
-        ledger.later.renames.remove(&peer);
-        ledger.new.local_starts.remove(&peer);
+        ledger.pauses.remove(&peer);
+        ledger.renames.remove(&peer);
+        ledger.local_starts.remove(&peer);
     }
 }

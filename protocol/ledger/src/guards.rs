@@ -4,7 +4,6 @@ use crate::{Ledger, repair_rules::active_maintenance};
 use protocol_documents::spec::{CheckSpec, guard::Guard};
 use protocol_types::{id::PeerId, time::Timestamp};
 
-#[doc(hidden)]
 impl Ledger {
     /// The check that gives a host this guard.
     pub fn guard_of(&self, peer: PeerId, guard: Guard) -> Option<&CheckSpec> {

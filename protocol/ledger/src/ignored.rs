@@ -4,7 +4,7 @@ use crate::Ledger;
 use protocol_documents::spec::CheckSpec;
 use protocol_types::{
     id::{Labels, Name},
-    internal::since,
+    since,
 };
 
 /// A number follows it. The value of the label is the name of a service, a site or a check.
@@ -17,7 +17,6 @@ pub fn ignored_in(labels: &Labels) -> impl Iterator<Item = (&String, &String)> {
     })
 }
 
-#[doc(hidden)]
 impl Ledger {
     /// Whether a host with these labels leaves out the check, or the item, with this `name`. A check goes with one that
     /// it depends on, because that would no longer hold its runbook back.

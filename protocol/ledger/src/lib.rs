@@ -30,7 +30,7 @@ pub mod agentless_hosts;
 mod alert_hosts;
 pub mod alert_silences;
 pub mod alerts;
-mod announcements;
+pub mod announcements;
 pub mod apply;
 mod blast_radius;
 pub mod budgets;
@@ -39,34 +39,28 @@ pub mod change_description;
 pub mod change_impact;
 pub mod changes;
 pub mod clock_correction;
-#[doc(hidden)]
 pub mod cover;
 pub(crate) mod default_limits;
 pub mod documents;
-mod first_restart;
+pub mod first_restart;
 mod former_members;
-mod gossip_core;
+pub mod gossip_core;
 mod guards;
 pub mod history_size;
 mod host_names;
 mod host_table;
-mod ignored;
+pub mod ignored;
 pub mod incident;
 pub mod incident_store;
-#[doc(hidden)]
-pub mod internal;
 pub mod jobs;
-mod later_state;
 mod local_starts;
 mod locks;
 pub mod members;
-#[doc(hidden)]
 pub mod name_labels;
-mod new_state;
 pub mod outcome;
 mod outline;
-mod overtaken;
-mod package_holds;
+pub mod overtaken;
+pub mod package_holds;
 pub mod past;
 pub mod pauses;
 mod permissions;
@@ -74,7 +68,6 @@ pub mod proposals;
 pub mod recent_repairs;
 pub mod record_limits;
 mod recovery_time;
-mod released;
 pub mod renames;
 mod repair_credit;
 pub mod repair_results;
@@ -85,11 +78,11 @@ pub mod rollback_proof;
 mod rollout;
 mod service_hours;
 pub mod shared_check;
-mod shared_undos;
+pub mod shared_undos;
 mod short_gaps;
 pub mod slice;
 mod snapshot;
-mod standing_approvals;
+pub mod standing_approvals;
 pub mod statistics;
 pub mod step_facts;
 pub mod storm_brake;
@@ -98,7 +91,7 @@ pub mod topology;
 pub mod track_record;
 pub mod viewpoints;
 mod voting;
-mod whole;
+pub mod whole;
 
 use crate::incident_store::IncidentStore;
 use documents::DocumentStore;
@@ -109,18 +102,20 @@ use protocol_records::{
     Position,
     operator_command::SignedOrder,
     token::{TokenGrant, TokenId},
+    updates::Trials,
 };
 use protocol_types::{
     id::{IncidentId, Labels, Name, PeerId},
+    recurrence::Recurrence,
+    risk::RiskId,
     time::Timestamp,
 };
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub use outline::Outline;
 pub use permissions::Mesh;
 pub use record_limits::may_forward;
-pub use released::gossip_cell;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Token {
@@ -183,8 +178,39 @@ pub struct Ledger {
     changes: changes::Changes,
     /// By host and check.
     budgets: BTreeMap<(PeerId, Name), budgets::Budget>,
-    later: later_state::LaterState,
-    new: new_state::NewState,
+    repair_results: repair_results::RepairResults,
+    pauses: BTreeMap<PeerId, pauses::HostPauses>,
+    /// By the host that is replaced.
+    replacements: BTreeMap<PeerId, replacements::Replacement>,
+    correction: Option<clock_correction::Correction>,
+    /// The index of the record with which the mesh reached format 6.
+    format_6_index: u64,
+    history_growth: history_size::Growth,
+    /// The operators who may call from outside the mesh.
+    remote_operators: BTreeSet<Name>,
+    /// The orders that hosts have not carried out yet.
+    renames: BTreeMap<PeerId, SignedOrder>,
+    hold_store: package_holds::HoldStore,
+    /// The number of the latest start without a quorum that each host has logged.
+    local_starts: BTreeMap<PeerId, (u64, u64)>,
+    /// While fewer hosts may vote than before: how many did, and when the latest vote was lost.
+    lost_votes: Option<(u32, Timestamp)>,
+    cut_off: Option<storm_brake::CutOff>,
+    undo_questions: shared_undos::Questions,
+    trials: Trials,
+    /// The last format before 9. A mesh that was founded later has none.
+    upgraded_from: Option<protocol_types::format::Format>,
+    hidden_names: name_labels::HiddenNames,
+    /// When the latest manual pause of each host began.
+    paused_at: BTreeMap<PeerId, Timestamp>,
+    /// Oldest first.
+    approval_uses: BTreeMap<PeerId, Vec<standing_approvals::Use>>,
+    /// The repairs that have helped, by their series and host.
+    recurrences: BTreeMap<(Name, PeerId), Recurrence>,
+    /// Each with whether it was near.
+    said_risks: BTreeMap<(PeerId, RiskId), bool>,
+    /// When the week of the next letter began.
+    week_began_at: Option<Timestamp>,
     /// Only a slice has one.
     outline: Option<Box<Outline>>,
 }
@@ -229,11 +255,6 @@ impl Ledger {
         &self.documents
     }
 
-    #[deprecated = "use `documents`"]
-    pub const fn library(&self) -> &DocumentStore {
-        self.documents()
-    }
-
     /// Every incident, oldest first.
     pub const fn incidents(&self) -> &BTreeMap<IncidentId, Incident> {
         &self.incidents.all
@@ -263,8 +284,8 @@ impl Ledger {
     }
 
     /// The operators who may call from outside the mesh.
-    pub const fn remote_operators(&self) -> &std::collections::BTreeSet<Name> {
-        &self.later.remote_operators
+    pub const fn remote_operators(&self) -> &BTreeSet<Name> {
+        &self.remote_operators
     }
 
     /// Set while the mesh is frozen.

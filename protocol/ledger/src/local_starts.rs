@@ -22,9 +22,9 @@ use protocol_types::{
     format::Format,
     id::{IncidentId, Labels, PeerId},
     incident_state::IncidentState,
-    internal::since,
     refusal::Refusal,
     silence::Silence,
+    since,
     time::Timestamp,
     verdict::Verdict,
 };
@@ -45,14 +45,7 @@ fn has_limits(plan: &Runbook) -> bool {
 }
 
 impl Ledger {
-    /// Whether this runbook may give the work of an unreachable host to others.
-    #[doc(hidden)]
-    pub fn may_take_over(runbook: &Runbook) -> bool {
-        Self::may_take_over_in(runbook, since::PATHS)
-    }
-
     /// The same, as an agent sees it that supports at most this format.
-    #[doc(hidden)]
     pub fn may_take_over_in(runbook: &Runbook, format: Format) -> bool {
         let is_harmless = |step: &Step| format >= since::PATHS && step.only_boots_host();
         let mut of_others = runbook.steps.iter().filter(|step| step.by != By::Affected);
@@ -84,7 +77,6 @@ impl Ledger {
     }
 
     /// Whether the documents let this host run the start of this runbook without a quorum.
-    #[doc(hidden)]
     pub fn may_start_alone(&self, peer: PeerId, plan: &Runbook) -> Result<(), Refusal> {
         let limited = "a written limit applies to the start, and only a majority can keep it";
         if self.format < since::LOCAL_STARTS {
@@ -102,7 +94,6 @@ impl Ledger {
     }
 
     /// The incident in which a host may start its service now. `None` if its runbook has no such start.
-    #[doc(hidden)]
     pub fn local_start(
         &self,
         id: IncidentId,
@@ -129,7 +120,6 @@ impl Ledger {
     }
 
     /// Whether the next step starts a crashed service. That waits neither for evidence nor for the default limits.
-    #[doc(hidden)]
     pub fn is_start_next(&self, incident: &Incident) -> bool {
         self.format >= since::LOCAL_STARTS
             && incident.next_step_index == 0
@@ -140,7 +130,6 @@ impl Ledger {
 
     /// The time from one repair to the next. For starts, it doubles once they recur, up to the cooldown.
     /// `unlogged` counts the recent starts that the log lacks.
-    #[doc(hidden)]
     pub fn cooldown(&self, incident: &Incident, unlogged: u32, at: Timestamp) -> Duration {
         let Some(plan) = &incident.plan else { return Duration::ZERO };
         if !self.is_start_next(incident) || !plan.has_growing_cooldown() {
@@ -148,13 +137,12 @@ impl Ledger {
         }
         let series = self.series_of(incident).unwrap_or_else(|| plan.name.clone());
         let starts =
-            self.later.results.recurring(&series, incident.peer, at).saturating_add(unlogged);
+            self.repair_results.recurring(&series, incident.peer, at).saturating_add(unlogged);
         let doublings = starts.saturating_sub(RECURRING_AT - 1).min(16);
         Duration::from_secs(1 << doublings).min(plan.cooldown)
     }
 
     /// The logged starts that count toward the `repeat` of the runbook.
-    #[doc(hidden)]
     pub fn repeated_starts(&self, incident: &Incident, at: Timestamp) -> usize {
         let (Some(plan), Some(runbook), Some(step)) =
             (&incident.plan, incident.runbook_and_item(), incident.step(0))
@@ -185,7 +173,7 @@ pub(crate) fn log(ledger: &mut Ledger, context: &Context, start: &LocalStart) ->
     let by = context.by;
     let invalid = |why: String| Refusal::NotAllowed { by, why };
     check_local_start(start).map_err(|error| invalid(error.to_string()))?;
-    if ledger.new.local_starts.get(&by).is_some_and(|latest| *latest >= start.number) {
+    if ledger.local_starts.get(&by).is_some_and(|latest| *latest >= start.number) {
         return Err(invalid("the log has this start already".to_owned()));
     }
     let (Some(check), Some(report)) = (start.check.clone(), start.report.clone()) else {
@@ -207,7 +195,7 @@ pub(crate) fn log(ledger: &mut Ledger, context: &Context, start: &LocalStart) ->
     // The cooldown has begun with the start, and not with its record.
     let last_repair_at = earlier.map_or(ended_at, |earlier| earlier.max(ended_at));
     ledger.incidents.last_repair_at.extend(key.map(|key| (key, last_repair_at)));
-    ledger.new.local_starts.retain(|peer, _| ledger.roster.member(*peer).is_some());
-    ledger.new.local_starts.insert(by, start.number);
+    ledger.local_starts.retain(|peer, _| ledger.roster.member(*peer).is_some());
+    ledger.local_starts.insert(by, start.number);
     Ok(effect)
 }

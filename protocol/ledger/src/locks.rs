@@ -5,7 +5,7 @@
 
 use crate::{Ledger, incident::Incident};
 use protocol_types::{
-    id::Name, incident_state::IncidentState, internal::since, outcome::Part, refusal::Refusal,
+    id::Name, incident_state::IncidentState, outcome::Part, refusal::Refusal, since,
     time::Timestamp,
 };
 

@@ -7,10 +7,7 @@ use crate::{Ledger, members::Roster};
 use protocol_documents::{
     bundle::Bundle,
     problem::Problem,
-    selector::{
-        Condition, HOST_LABEL,
-        internal::{NAME_HIDDEN_LABEL, mark_of},
-    },
+    selector::{Condition, HOST_LABEL, NAME_HIDDEN_LABEL, mark_of},
     spec::{ChannelSpec, Spec},
     validate::parse_bundle,
 };
@@ -18,9 +15,9 @@ use protocol_types::{
     document_key::DocumentKey,
     format::Format,
     id::Labels,
-    internal::since,
     member::{Member, MemberStatus},
     peer_info::PeerInfo,
+    since,
 };
 use std::{
     borrow::Cow,
@@ -117,9 +114,9 @@ fn reworded(condition: &Condition) -> String {
 /// Hides these names from each condition for which they would make a difference.
 fn hide(ledger: &mut Ledger, names: &BTreeSet<String>) {
     for (mark, condition) in conditions(ledger) {
-        if !ledger.new.hidden_names.contains(&(mark.clone(), None)) {
+        if !ledger.hidden_names.contains(&(mark.clone(), None)) {
             let names = names.iter().filter(|it| condition.fits(Some(it)) != condition.fits(None));
-            ledger.new.hidden_names.extend(names.map(|it| (mark.clone(), Some(it.clone()))));
+            ledger.hidden_names.extend(names.map(|it| (mark.clone(), Some(it.clone()))));
         }
     }
 }
@@ -127,7 +124,7 @@ fn hide(ledger: &mut Ledger, names: &BTreeSet<String>) {
 /// Call it when the mesh reaches format 9. The removal of the last guest may have caused that.
 pub(crate) fn keep_selections(ledger: &mut Ledger, from: Format, is_removal: bool) {
     if from < since::DAILY_USE {
-        ledger.new.hidden_names = conditions(ledger).into_keys().map(|it| (it, None)).collect();
+        ledger.hidden_names = conditions(ledger).into_keys().map(|it| (it, None)).collect();
     } else if is_removal {
         let nameless = ledger.roster.hosts().filter(|(_, it)| !it.labels.contains_key(HOST_LABEL));
         let names = nameless.map(|(_, it)| it.info().name.to_string()).collect();
@@ -137,7 +134,7 @@ pub(crate) fn keep_selections(ledger: &mut Ledger, from: Format, is_removal: boo
 
 /// Call it after a change of the hosts, the documents or the format.
 pub(crate) fn update(ledger: &mut Ledger) {
-    let (used, hidden) = (conditions(ledger), &mut ledger.new.hidden_names);
+    let (used, hidden) = (conditions(ledger), &mut ledger.hidden_names);
     hidden.retain(|(mark, _)| used.contains_key(mark));
     let is_wanted = used.into_keys().any(|mark| !hidden.contains(&(mark, None)));
     let names = ledger.name_labels(is_wanted);
@@ -160,14 +157,13 @@ pub(crate) fn update(ledger: &mut Ledger) {
     }
 }
 
-#[doc(hidden)]
 impl Ledger {
     /// The labels that the hosts get if a document asks for them.
     pub fn name_labels(&self, is_wanted: bool) -> NameLabels {
         NameLabels::of(
             &self.roster,
             self.format >= since::DAILY_USE && is_wanted,
-            self.new.hidden_names.clone(),
+            self.hidden_names.clone(),
         )
     }
 
@@ -176,7 +172,7 @@ impl Ledger {
     /// Only the preview asks, because an older release has accepted such documents, and the log may have them.
     pub fn inherited_meanings(&self, bundle: &Bundle) -> Vec<Problem> {
         let mut problems = Vec::new();
-        if self.new.hidden_names.is_empty() {
+        if self.hidden_names.is_empty() {
             return problems;
         }
         let names = self.name_labels(true);

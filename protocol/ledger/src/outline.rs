@@ -29,7 +29,6 @@ pub struct Outline {
 
 impl Outline {
     /// For each `[[host]]` that only this slice has: its proof, and the revision with its text.
-    #[doc(hidden)]
     pub fn host_proofs(&self) -> impl Iterator<Item = (&HostProof, &SignedBundle)> {
         self.host_proofs
             .iter()
@@ -37,13 +36,11 @@ impl Outline {
     }
 
     /// The proof that the slice's host has no `[[host]]`.
-    #[doc(hidden)]
     pub const fn host_gap(&self) -> Option<&Gap> {
         self.host_gap.as_ref()
     }
 
     /// The key to a secret, encrypted for the slice's host.
-    #[doc(hidden)]
     pub fn key_to(&self, secret: &Name) -> Option<&Vec<u8>> {
         self.secret_keys.get(secret)
     }

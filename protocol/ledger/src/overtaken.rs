@@ -5,7 +5,7 @@ use crate::{
     incident::{Incident, Notice, NotificationKind},
 };
 use protocol_records::{DeliveryStatus, Trigger};
-use protocol_types::internal::since;
+use protocol_types::since;
 
 /// The later incidents about the same problem, if this is an all-clear.
 pub fn later_failures<'a>(

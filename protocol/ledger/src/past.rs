@@ -32,7 +32,6 @@ const ROUTINE: [&str; 8] = [
 ];
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct PastIncident {
     pub id: IncidentId,
     pub host: Name,
@@ -45,7 +44,6 @@ pub struct PastIncident {
     pub actions: Vec<(Timestamp, HumanAction)>,
     pub handling: Handling,
     /// An earlier step may have helped, and not the last one.
-    #[doc(hidden)]
     #[serde(default)]
     pub has_unknown_credit: bool,
 }
@@ -79,7 +77,6 @@ pub enum Cause {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct PastStep {
     pub name: String,
     /// See [`fingerprint`].
@@ -105,7 +102,6 @@ pub enum HumanAction {
 
 /// What the mesh did about a problem.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Handling {
     pub repaired_at: Option<Timestamp>,
     /// When a person was first called.

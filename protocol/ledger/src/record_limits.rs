@@ -11,7 +11,6 @@ use protocol_documents::{
 use protocol_records::{
     Author, Entry, Record,
     budget::{JOURNAL_OUTPUT_BYTES_MAX, Journal},
-    internal::{AnyEntry, NewRecord},
     local_start::LocalStart,
     proposal::Proposal,
 };
@@ -20,7 +19,6 @@ use protocol_types::{
     codec,
     health_report::SUMMARY_BYTES_MAX,
     id::{LABEL_BYTES_MAX, LABELS_MAX, PeerId},
-    internal::envelope::Envelope,
     peer_info::PeerInfo,
     refusal::Refusal,
 };
@@ -28,7 +26,6 @@ use std::fmt;
 
 /// Why a record must not be stored.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum LimitError {
     #[error("{what} has {found} {unit}, but at most {most} are allowed")]
     TooLarge { what: String, found: usize, unit: &'static str, most: usize },
@@ -38,9 +35,6 @@ pub enum LimitError {
 
 /// The maximum length of the version that a host reports.
 pub const VERSION_BYTES_MAX: usize = 64;
-
-/// The maximum size of all further fields of a released record.
-const FIELDS_BYTES_MAX: usize = 4 << 10;
 
 const CLIENT_BYTES_MAX: usize = 200;
 
@@ -126,6 +120,7 @@ pub fn check_limits(record: &Record) -> Result<(), LimitError> {
         | Record::Claimed { .. }
         | Record::ReplacementOffered { .. } => Ok(()),
         Record::BudgetRequested { request, .. } => check_plain(&request.check),
+        Record::StartedLocally(start) => check_local_start(start),
         // Only the leader writes these.
         Record::Founded(_)
         | Record::Opened { .. }
@@ -146,13 +141,11 @@ pub fn check_limits(record: &Record) -> Result<(), LimitError> {
         | Record::Streamed { .. }
         | Record::BudgetExpired { .. }
         | Record::Withdrawn { .. }
+        | Record::PackagesHeld(_)
+        | Record::UpdateProgressed(_)
+        | Record::Announced(_)
         | Record::Forgotten { .. } => Ok(()),
     }
-}
-
-#[deprecated = "use `check_limits`, whose error is an enum"]
-pub fn check_size(record: &Record) -> Result<(), String> {
-    check_limits(record).map_err(|error| error.to_string())
 }
 
 /// Checks what a host reports about itself. Its name is limited by its type.
@@ -231,42 +224,18 @@ fn limit(
 /// itself. Documents and orders carry the signature of their operator. Only the leader itself makes
 /// decisions. No field may be larger than [`check_limits`] allows.
 pub fn may_forward(from: PeerId, entry: &Entry) -> Result<(), Refusal> {
-    may_forward_any(from, &entry.clone().into())
-}
-
-/// Like [`may_forward`], for an entry of any format.
-#[doc(hidden)]
-pub fn may_forward_any(from: PeerId, entry: &AnyEntry) -> Result<(), Refusal> {
     let refused = |why: &str| Err(Refusal::NotAllowed { by: from, why: why.to_owned() });
     if entry.by != from {
         return refused("a host writes in its own name only");
     }
-    match entry.author() {
+    match entry.record.author() {
         Author::Anyone | Author::Operators => {}
         Author::Peer(peer) if peer == from => {}
         Author::Peer(_) => return refused("only the host itself can report this"),
         Author::Founder => return refused("a mesh can be founded only once"),
         Author::Leader => return refused("only the leader decides"),
     }
-    let checked = match &entry.record {
-        Envelope::New(NewRecord::StartedLocally(start)) => check_local_start(start),
-        Envelope::New(
-            NewRecord::PackagesHeld(_) | NewRecord::UpdateProgressed(_) | NewRecord::Announced(_),
-        ) => {
-            return refused("only the leader decides");
-        }
-        Envelope::Released(record) => check_limits(record),
-        Envelope::New(NewRecord::Extended(record, fields)) => {
-            let bytes = codec::encode(fields).len();
-            check_limits(record).and(limit(
-                "the record's extension",
-                bytes,
-                "bytes",
-                FIELDS_BYTES_MAX,
-            ))
-        }
-    };
-    checked.or_else(|why| refused(&why.to_string()))
+    check_limits(&entry.record).or_else(|why| refused(&why.to_string()))
 }
 
 /// The maximum output that is stored per attempt.

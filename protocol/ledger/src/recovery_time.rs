@@ -2,13 +2,12 @@
 
 use crate::{Ledger, incident::Incident};
 use protocol_documents::spec::ProbeSpec;
-use protocol_types::internal::since;
+use protocol_types::since;
 use std::time::Duration;
 
 /// By default, Prometheus scrapes and evaluates once a minute, and Alertmanager sends an end up to five minutes later.
 const ALERT_ENDS_WITHIN: Duration = Duration::from_secs(7 * 60 + 30);
 
-#[doc(hidden)]
 impl Ledger {
     /// Unless it has `settle`, a successful step also waits for the sender of its alert.
     pub fn time_to_recover(&self, incident: &Incident) -> Duration {

@@ -15,7 +15,7 @@ use protocol_types::{
 
 /// The name that an admin has given this host, and the order, until the host has taken it.
 pub fn pending(ledger: &Ledger, peer: PeerId) -> Option<(&Name, &SignedOrder)> {
-    let order = ledger.later.renames.get(&peer)?;
+    let order = ledger.renames.get(&peer)?;
     let Action::RenameHost { peer: renamed, name } = &order.order.action else { return None };
     (*renamed == peer).then_some((name, order))
 }
@@ -23,7 +23,6 @@ pub fn pending(ledger: &Ledger, peer: PeerId) -> Option<(&Name, &SignedOrder)> {
 /// Whether another member is about to take this name.
 pub(crate) fn is_reserved(ledger: &Ledger, name: &Name, except: Option<PeerId>) -> bool {
     let others = ledger
-        .later
         .renames
         .keys()
         .filter(|peer| Some(**peer) != except && ledger.roster.member(**peer).is_some());
@@ -42,15 +41,15 @@ pub(crate) fn rename(
     }
     if old == *name {
         // This takes back an order that the host has not carried out.
-        ledger.later.renames.remove(&peer);
+        ledger.renames.remove(&peer);
     } else if ledger.roster.by_name(name.as_str()).is_some()
         || is_reserved(ledger, name, Some(peer))
     {
         return Err(Refusal::NameTaken { name: name.clone() });
     } else {
         let roster = &ledger.roster;
-        ledger.later.renames.retain(|peer, _| roster.member(*peer).is_some());
-        ledger.later.renames.insert(peer, order.clone());
+        ledger.renames.retain(|peer, _| roster.member(*peer).is_some());
+        ledger.renames.insert(peer, order.clone());
     }
     Ok(Effect::Done)
 }

@@ -17,7 +17,6 @@ const LASTED_FACTOR: u32 = 4;
 
 impl Incident {
     /// An earlier step that explains a recovery at this time as well as the last one does.
-    #[doc(hidden)]
     pub fn rival_step(&self, recovered_at: Timestamp) -> Option<&Step> {
         let is_one_by_one = matches!(self.trigger, Trigger::Check { .. }) && !self.is_staged();
         let last = self.repaired_by().filter(|_| is_one_by_one)?;

@@ -24,8 +24,6 @@ use protocol_types::{
 };
 use std::time::Duration;
 
-pub use crate::released::{checks::check_of_others, maintenance, permit};
-
 /// Checks whether the next step of an incident may be assigned at a given time.
 type Holds = fn(&Ledger, &Incident, Timestamp) -> Result<(), Refusal>;
 

@@ -12,7 +12,6 @@ use protocol_types::{id::PeerId, refusal::Refusal, time::Timestamp};
 impl DocumentStore {
     /// When the service hours of a check begin, if `at` is outside of them. An aggregate also
     /// follows the hours of the check that it counts.
-    #[doc(hidden)]
     pub fn reopens_at(&self, check: &CheckSpec, at: Timestamp) -> Option<Timestamp> {
         let own = |check: &CheckSpec| check.service_hours.as_ref()?.closed_until(at);
         let ProbeSpec::Aggregate(aggregate) = &check.probe else { return own(check) };
@@ -22,7 +21,6 @@ impl DocumentStore {
 
 impl Ledger {
     /// Whether a check is suspended on a host. `host` is `None` for an aggregate.
-    #[doc(hidden)]
     pub fn suspends(&self, check: &CheckSpec, host: Option<PeerId>, at: Timestamp) -> bool {
         let mut open = self.open_incidents().flat_map(|one| one.trigger.checks(one.peer));
         self.documents().reopens_at(check, at).is_some()

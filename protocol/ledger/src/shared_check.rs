@@ -4,11 +4,8 @@ use crate::{Ledger, incident::Incident};
 use protocol_documents::spec::{CheckSpec, ProbeSpec};
 use protocol_types::{id::Name, job::is_host};
 
-pub use crate::released::checks::check_of_others;
-
 /// The check of an incident whose host only stands for a group, or for a job that runs elsewhere.
 /// Such a problem is silenced only if all hosts of the check are under maintenance.
-#[doc(hidden)]
 pub fn spec_of_others<'a>(ledger: &'a Ledger, incident: &Incident) -> Option<&'a CheckSpec> {
     let check = ledger.documents().check_spec(incident.trigger.check()?)?;
     let host = incident.source_labels.get("host");

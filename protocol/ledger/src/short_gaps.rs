@@ -3,7 +3,7 @@
 //! Its incident opens at once, and runbooks act at once. Only the message about a silence without a runbook waits.
 
 use crate::{Ledger, incident::Incident, recent_repairs::HOUR, repair_results::RECURRING_AT};
-use protocol_types::{internal::since, time::Timestamp};
+use protocol_types::{since, time::Timestamp};
 use std::time::Duration;
 
 const GAP_MAX: Duration = Duration::from_secs(15);
@@ -11,7 +11,6 @@ const GAP_MAX: Duration = Duration::from_secs(15);
 /// The leader asks often, so it searches no more incidents.
 const SEARCHED_MAX: usize = 256;
 
-#[doc(hidden)]
 impl Ledger {
     /// Until when the message about this incident waits for its host.
     pub fn gap_ends_at(&self, incident: &Incident) -> Option<Timestamp> {

@@ -1,62 +1,99 @@
 //! The stored form of the ledger.
 //!
-//! A snapshot begins with its format, and has no field names. The fields of formats 4 and 5 come
-//! first, unchanged. `LaterState` and `NewState` follow only if the format has them. So an older
-//! release can read our snapshots until the whole mesh is upgraded.
+//! A snapshot begins with its format, and has no field names. The fields of formats 4 and 5 come first. Those of format 6
+//! and the numbered ones follow only if the format has them. So the previous release can read our snapshots until the
+//! whole mesh is upgraded.
 
-use crate::{Ledger, apply::formats, canary, later_state::LaterState, new_state::NewState};
+use crate::{Ledger, apply::formats, canary, package_holds::HoldStore};
+use protocol_records::updates::Trials;
 use protocol_types::{
     format::{Feature, Format},
-    internal::since,
+    id::{Name, PeerId},
+    numbered,
+    recurrence::Recurrence,
+    risk::RiskId,
+    since,
+    time::Timestamp,
 };
 use serde::{
     Deserialize, Deserializer, Serialize, Serializer,
     de::{Error, SeqAccess, Visitor},
     ser::SerializeTuple,
 };
-use std::fmt;
+use std::{collections::BTreeMap, fmt};
 
 /// Implements both directions from one list of fields, in their stored order.
 macro_rules! stored {
-    ($($field:ident)+) => {
-        const FIELDS_MAX: usize = ["format", $(stringify!($field),)+ "later", "new"].len();
+    (
+        always { $($field:ident)+ }
+        since_format_6 { $($sixth:ident)+ }
+        numbered { $($number:literal => $name:ident: $type:ty, since $since:expr;)+ }
+    ) => {
+        numbered! {
+            struct NumberedFields { $($number => $name: $type, since $since;)+ }
+        }
+
+        const ALWAYS: usize = ["format", $(stringify!($field),)+].len();
+        const FIELDS_MAX: usize = ALWAYS + 2;
 
         impl Serialize for Ledger {
             fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-                let has_later = self.format.has(Feature::LaterState);
-                let has_new = self.format >= since::ENVELOPES;
-                let missing = usize::from(!has_later) + usize::from(!has_new);
-                let mut fields = serializer.serialize_tuple(FIELDS_MAX - missing)?;
+                let (has_sixth, has_numbered) = parts_of(self.format);
+                let count = ALWAYS + usize::from(has_sixth) + usize::from(has_numbered);
+                let mut fields = serializer.serialize_tuple(count)?;
                 fields.serialize_element(&self.format)?;
                 $(fields.serialize_element(&self.$field)?;)+
-                if has_later {
-                    fields.serialize_element(&self.later)?;
+                if has_sixth {
+                    fields.serialize_element(&($(&self.$sixth,)+))?;
                 }
-                if has_new {
-                    fields.serialize_element(&self.new)?;
+                if has_numbered {
+                    fields.serialize_element(&NumberedFields { $($name: self.$name.clone(),)+ })?;
                 }
                 fields.end()
             }
         }
 
         fn read<'de, A: SeqAccess<'de>>(fields: &mut A) -> Result<Ledger, A::Error> {
-            let format: Format = next(fields)?;
-            let has_later = format.has(Feature::LaterState);
-            Ok(Ledger {
-                format,
-                outline: None,
-                $($field: next(fields)?,)+
-                later: if has_later { next(fields)? } else { LaterState::default() },
-                new: if format >= since::ENVELOPES { next(fields)? } else { NewState::default() },
-            })
+            let format = next(fields)?;
+            let (has_sixth, has_numbered) = parts_of(format);
+            $(let $field = next(fields)?;)+
+            let ($($sixth,)+) = if has_sixth { next(fields)? } else { Default::default() };
+            let NumberedFields { $($name,)+ } = if has_numbered { next(fields)? } else { NumberedFields::default() };
+            Ok(Ledger { format, outline: None, $($field,)+ $($sixth,)+ $($name,)+ })
         }
     };
 }
 
+// A field must keep its default until the mesh has its format.
 stored! {
-    position last_at mesh roster tokens documents stable incidents frozen approved_upgrade proposals
-    spent_orders windows silences brake storm_reset_at alerts job_store streams agentless_hosts
-    changes budgets
+    always {
+        position last_at mesh roster tokens documents stable incidents frozen approved_upgrade proposals
+        spent_orders windows silences brake storm_reset_at alerts job_store streams agentless_hosts
+        changes budgets
+    }
+    since_format_6 {
+        repair_results pauses replacements correction format_6_index history_growth remote_operators renames
+    }
+    numbered {
+        1 => hold_store: HoldStore, since since::ESCAPES;
+        2 => local_starts: BTreeMap<PeerId, (u64, u64)>, since since::LOCAL_STARTS;
+        3 => lost_votes: Option<(u32, Timestamp)>, since since::PROTECTION;
+        4 => cut_off: Option<crate::storm_brake::CutOff>, since since::PROTECTION;
+        5 => undo_questions: crate::shared_undos::Questions, since since::SHARED_CHANGES;
+        6 => trials: Trials, since since::LASTING_GUARDS;
+        7 => upgraded_from: Option<Format>, since since::STABLE_SELECTION;
+        8 => hidden_names: crate::name_labels::HiddenNames, since since::STABLE_SELECTION;
+        9 => paused_at: BTreeMap<PeerId, Timestamp>, since since::TRUE_MESSAGES;
+        10 => approval_uses: BTreeMap<PeerId, Vec<crate::standing_approvals::Use>>, since since::HEALING;
+        11 => recurrences: BTreeMap<(Name, PeerId), Recurrence>, since since::HEALING;
+        12 => said_risks: BTreeMap<(PeerId, RiskId), bool>, since since::RISKS;
+        13 => week_began_at: Option<Timestamp>, since since::RISKS;
+    }
+}
+
+/// Whether a snapshot has the fields of format 6, and the numbered ones.
+fn parts_of(format: Format) -> (bool, bool) {
+    (format.has(Feature::SnapshotOfFormat6), format >= since::ESCAPES)
 }
 
 fn next<'de, A: SeqAccess<'de>, T: Deserialize<'de>>(fields: &mut A) -> Result<T, A::Error> {

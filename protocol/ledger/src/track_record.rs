@@ -52,7 +52,6 @@ impl fmt::Display for Count {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct StepRecord {
     pub name: String,
     /// Of the incidents in which it ran with its present command, if it is known which step helped.
@@ -60,7 +59,6 @@ pub struct StepRecord {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct TrackRecord {
     pub runbook: Name,
     pub mode: String,

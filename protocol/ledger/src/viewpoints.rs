@@ -5,10 +5,7 @@ use protocol_documents::spec::CheckSpec;
 use protocol_types::{id::PeerId, rendezvous_hash};
 use std::collections::BTreeMap;
 
-pub use crate::released::checks::viewpoints as of;
-
 /// One from each zone first, and the checked host last. A slice knows them only if its host is among them.
-#[doc(hidden)]
 pub fn hosts_for(ledger: &Ledger, check: &CheckSpec) -> Vec<PeerId> {
     if let Some(outline) = &ledger.outline {
         return outline.viewpoints.get(&check.name).cloned().unwrap_or_default();

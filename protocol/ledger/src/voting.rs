@@ -2,10 +2,9 @@
 
 use crate::{Ledger, incident::Subject};
 use protocol_records::{Record, Trigger, trust_document::TrustDocument};
-use protocol_types::{id::PeerId, internal::since, time::Timestamp};
+use protocol_types::{id::PeerId, since, time::Timestamp};
 
 /// The mesh survives the loss of fewer voters than it once did.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LostVotes {
     pub survives: u32,
@@ -34,10 +33,10 @@ pub(crate) fn votes_before(ledger: &Ledger, record: &Record) -> Option<u32> {
 }
 
 pub(crate) fn remember_lost_votes(ledger: &mut Ledger, before: u32, at: Timestamp) {
-    let (now, lost) = (ledger.votes(), ledger.new.lost_votes);
+    let (now, lost) = (ledger.votes(), ledger.lost_votes);
     let (most, since) = lost.unwrap_or((before, at));
     let since = if survivable(now) < survivable(before) { at } else { since };
-    ledger.new.lost_votes = (survivable(now) < survivable(most)).then_some((most, since));
+    ledger.lost_votes = (survivable(now) < survivable(most)).then_some((most, since));
 }
 
 impl Ledger {
@@ -54,9 +53,8 @@ impl Ledger {
     }
 
     /// `None` also if `voters_max` shows that operators want no more voters.
-    #[doc(hidden)]
     pub fn lost_votes(&self) -> Option<LostVotes> {
-        let (most, since) = self.new.lost_votes?;
+        let (most, since) = self.lost_votes?;
         let (votes, survived) = (self.votes(), survivable(most.min(self.settings().voters_max)));
         let (survives, missing) = (survivable(votes), (2 * survived + 1).saturating_sub(votes));
         (survives < survived).then_some(LostVotes { survives, survived, missing, since })

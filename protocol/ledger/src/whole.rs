@@ -35,7 +35,6 @@ pub struct WholeLedger<'a>(pub(crate) &'a Ledger);
 
 impl Ledger {
     /// `None` for a slice. The caller then asks a voter, or says that it doesn't know.
-    #[doc(hidden)]
     pub const fn whole(&self) -> Option<WholeLedger<'_>> {
         if self.is_slice() { None } else { Some(WholeLedger(self)) }
     }

@@ -11,7 +11,6 @@ use std::fmt;
 
 /// Why no mesh accepts a silence.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum SilenceError {
     #[error("the silence has more than {SILENCE_BYTES_MAX} bytes: shorten it")]
     TooLarge,
@@ -108,11 +107,6 @@ impl AlertSilence {
             Ok(())
         }
     }
-
-    #[deprecated = "use `check`, whose error is an enum"]
-    pub fn validate(&self) -> Result<(), String> {
-        self.check().map_err(|error| error.to_string())
-    }
 }
 
 impl Matcher {
@@ -141,11 +135,6 @@ impl Matcher {
             MatcherValue::Exact(value.to_owned())
         };
         Ok(Self { name: name.to_owned(), is_equal, value })
-    }
-
-    #[deprecated = "use `try_new`, whose error is an enum"]
-    pub fn new(name: &str, value: &str, is_regex: bool, is_equal: bool) -> Result<Self, String> {
-        Self::try_new(name, value, is_regex, is_equal).map_err(|error| error.to_string())
     }
 
     /// A missing label counts as an empty one.

@@ -30,5 +30,4 @@ pub struct EvidenceSummary {
 }
 
 /// Begins the output of a step that has decided to do nothing.
-#[doc(hidden)]
 pub const DECLINED: &str = "left alone: ";

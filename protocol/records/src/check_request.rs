@@ -28,7 +28,6 @@ pub struct SignedCheckRequest {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum CheckRequestError {
     #[error(
         "only approvers of this host can run its checks: `hearten operator list` shows whom to ask"

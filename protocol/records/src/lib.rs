@@ -1,17 +1,16 @@
 //! The records of the Raft log. Each one is a fact, with the time and the peer that proposed it.
 
 pub mod alert_silence;
+pub mod announcement;
 pub mod attempt_report;
 pub mod budget;
 pub mod check_request;
-mod declined;
+pub mod declined;
+mod encoding;
 pub mod epoch;
 pub mod evidence_request;
-#[doc(hidden)]
-pub mod internal;
-#[doc(hidden)]
 pub mod local_start;
-mod log_request;
+pub mod log_request;
 pub mod operator_command;
 pub mod pause;
 pub mod proposal;
@@ -19,7 +18,7 @@ mod proposer;
 pub mod token;
 pub mod trigger;
 pub mod trust_document;
-mod updates;
+pub mod updates;
 pub mod upgrade;
 
 pub use crate::trigger::stored::{
@@ -29,6 +28,7 @@ use crate::{operator_command::SignedOrder, trust_document::SignedTrust};
 pub use attempt_report::{AttemptReport, EvidenceSummary};
 pub use proposer::Author;
 use protocol_documents::{bundle::SignedBundle, signatures::Endorsed};
+use protocol_types::{healing::RepairClaim, shared_change::EditId};
 use protocol_types::{
     id::{IncidentId, Name, PeerId},
     outcome::Part,
@@ -62,8 +62,9 @@ pub struct Entry {
 
 /// A fact that changes the ledger.
 ///
-/// This enum is frozen. Further records and fields are in the module `internal`.
+/// Add variants only at the end. The module `encoding` writes what the derived code skips.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(remote = "Self")]
 pub enum Record {
     Founded(Founding),
     Ordered {
@@ -116,6 +117,9 @@ pub enum Record {
         /// The attempt can no longer act after this time: the latest start, the time limit and a
         /// margin.
         until: Timestamp,
+        /// A standing approval for this takes the place of a person's.
+        #[serde(skip)]
+        claim: Option<RepairClaim>,
     },
     /// The worker reports the end of an attempt.
     Reported {
@@ -133,6 +137,9 @@ pub enum Record {
     Held {
         incident: IncidentId,
         refusal: Refusal,
+        /// The change that a question is about.
+        #[serde(skip)]
+        edit: Option<EditId>,
     },
     Resolved {
         incident: IncidentId,
@@ -166,6 +173,9 @@ pub enum Record {
     /// A ladder starts again from its first step.
     Restarted {
         incident: IncidentId,
+        /// It goes back to the undo that was skipped instead.
+        #[serde(skip)]
+        is_for_undo: bool,
     },
     /// A peer reports the current boot of its host.
     HostRebooted {
@@ -297,6 +307,15 @@ pub enum Record {
     ClockCorrected {
         by: std::time::Duration,
     },
+    /// The host that writes this has started a service without a quorum.
+    #[serde(skip)]
+    StartedLocally(Box<local_start::LocalStart>),
+    #[serde(skip)]
+    PackagesHeld(Box<updates::BadPackages>),
+    #[serde(skip)]
+    UpdateProgressed(Box<updates::UpdateProgress>),
+    #[serde(skip)]
+    Announced(Box<announcement::Announcement>),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,8 +3,7 @@
 use crate::attempt_report::AttemptReport;
 use protocol_types::{
     id::{IncidentId, Name},
-    internal::since,
-    numbered,
+    numbered, since,
     time::Timestamp,
 };
 

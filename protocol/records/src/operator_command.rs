@@ -15,8 +15,8 @@ use protocol_types::{
     alert::AlertId,
     codec,
     id::{IncidentId, Name, PeerId},
-    internal::shared_change::EditId,
     operators::{Risk, Scope, Trust},
+    shared_change::EditId,
     time::Timestamp,
 };
 use serde::{Deserialize, Serialize};
@@ -148,7 +148,6 @@ impl Action {
     }
 
     /// The change that it undoes, if it is an approval for several hosts.
-    #[doc(hidden)]
     pub fn shared_edit(&self) -> Option<EditId> {
         let Self::ApproveRequest { reason, .. } = self else { return None };
         EditId::parse(change_in(reason)?)
@@ -193,14 +192,12 @@ impl Action {
 
 const CHANGE: &str = "change ";
 
-/// The reason of an approval that also names the change to undo. The released order has no field for that.
-#[doc(hidden)]
+/// The reason of an approval that also names the change to undo. An order has no field for that.
 pub fn with_change(digest: &str, reason: &str) -> String {
     format!("{CHANGE}{digest} {reason}").trim_end().to_owned()
 }
 
 /// The digest that [`with_change`] has added.
-#[doc(hidden)]
 pub fn change_in(reason: &str) -> Option<&str> {
     reason.strip_prefix(CHANGE)?.split(' ').next()
 }

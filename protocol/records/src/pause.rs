@@ -30,7 +30,6 @@ pub struct Pause {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum PauseError {
     #[error(
         "a pause lasts at most {}: for more, use `hearten maintenance start`",

@@ -46,6 +46,7 @@ impl Record {
             | Self::SilenceExpired { .. }
             | Self::Claimed { .. }
             | Self::ReplacementOffered { .. }
+            | Self::StartedLocally(_)
             | Self::Operated { .. } => Author::Anyone,
             Self::PeerJoined { .. }
             | Self::Opened { .. }
@@ -67,6 +68,9 @@ impl Record {
             | Self::Withdrawn { .. }
             | Self::PeerReplaced { .. }
             | Self::ClockCorrected { .. }
+            | Self::PackagesHeld(_)
+            | Self::UpdateProgressed(_)
+            | Self::Announced(_)
             | Self::NotRebooted { .. } => Author::Leader,
         }
     }
@@ -99,7 +103,7 @@ impl Record {
             | Self::HandedOver { incident, .. }
             | Self::Notified { incident, .. }
             | Self::Skipped { incident, .. }
-            | Self::Restarted { incident }
+            | Self::Restarted { incident, .. }
             | Self::CalledAgain { incident, .. }
             | Self::Claimed { incident, .. }
             | Self::Withdrawn { incident, .. }
@@ -152,6 +156,10 @@ impl Record {
             | Self::HostPaused { .. }
             | Self::PeerReplaced { .. }
             | Self::ClockCorrected { .. }
+            | Self::StartedLocally(_)
+            | Self::PackagesHeld(_)
+            | Self::UpdateProgressed(_)
+            | Self::Announced(_)
             | Self::Opened { .. } => None,
         }
     }

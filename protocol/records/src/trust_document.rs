@@ -178,11 +178,6 @@ impl TrustChain {
         Ok(Self { first, later: Vec::new(), by_token: Vec::new() })
     }
 
-    #[deprecated = "use `bootstrap`"]
-    pub fn found(first: SignedTrust) -> Result<Self, TrustError> {
-        Self::bootstrap(first)
-    }
-
     pub fn mesh_id(&self) -> [u8; 32] {
         self.first.document.mesh_id()
     }

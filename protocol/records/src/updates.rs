@@ -2,11 +2,9 @@
 
 use protocol_types::{
     id::PeerId,
-    internal::{
-        shared_change::{EditId, Packages},
-        since,
-    },
     numbered,
+    shared_change::{EditId, Packages},
+    since,
     time::Timestamp,
 };
 use serde::{Deserialize, Serialize};
@@ -56,5 +54,15 @@ numbered! {
         1 => trial: Option<((PeerId, EditId), Option<Trial>)>, since since::LASTING_GUARDS;
         /// With the number of the hold.
         2 => review: Option<(u64, Option<HoldReview>)>, since since::LASTING_GUARDS;
+    }
+}
+
+numbered! {
+    /// These versions have caused an incident, so similar hosts leave them out.
+    pub struct BadPackages {
+        1 => incident: u64, since since::SHARED_CHANGES;
+        /// Empty if they have cut off the whole host.
+        2 => service: String, since since::SHARED_CHANGES;
+        3 => packages: Packages, since since::SHARED_CHANGES;
     }
 }

@@ -2,11 +2,9 @@
 //! health report. Facts are sent to the leader again until the log contains them.
 
 use super::{Agent, BOOT_ID, Output, PendingFact, failure_detector::self_health};
-use crate::types::verdict::Verdict;
 use crate::{
-    internal::{AnyPendingFact, AnyRecord, Envelope, NewOutput, NewPendingFact},
-    record::{Entry, Record},
-    types::{health_report::Report, member::MemberStatus as Running, time::Now},
+    record::Record,
+    types::{health_report::Report, member::MemberStatus as Running, time::Now, verdict::Verdict},
 };
 use std::time::Duration;
 
@@ -58,7 +56,7 @@ impl Agent {
             None if member.status() == Running::Running && *member.info() == self.context.info => {
                 self.announced = place;
                 self.was_announced = true;
-                self.forwarded.remove(&PendingFact::Start.into());
+                self.forwarded.remove(&PendingFact::Start);
                 return;
             }
             None if self.context.info.is_outdated_by(member.info()) => {
@@ -85,7 +83,7 @@ impl Agent {
             member.filter(|member| member.info().generation == self.context.info.generation);
         if known.is_none_or(|known| known.boot_id.as_ref() == Some(boot_id)) {
             self.announced_boot = place;
-            self.forwarded.remove(&PendingFact::Boot.into());
+            self.forwarded.remove(&PendingFact::Boot);
             return;
         }
         let record = Record::HostRebooted { peer: self.context.info.id, boot_id: boot_id.clone() };
@@ -125,11 +123,10 @@ impl Agent {
     pub(crate) fn forward(
         &mut self,
         now: Now,
-        forwarding: impl Into<AnyPendingFact>,
-        record: impl Into<AnyRecord>,
+        forwarding: PendingFact,
+        record: Record,
         out: &mut Vec<Output>,
     ) {
-        let forwarding = forwarding.into();
         let earlier = self.forwarded.get(&forwarding);
         if earlier.is_some_and(|it| it.due > now.mono) {
             return;
@@ -139,55 +136,39 @@ impl Agent {
         let wait_min = if is_relayed { crate::uplink::RELAYED_WITHIN } else { Duration::ZERO };
         let sent = earlier.copied().unwrap_or_default().sent(now.mono, wait_min);
         self.forwarded.insert(forwarding.clone(), sent);
-        let entry = self.context.entry(now, record.into());
-        match (forwarding, entry.record) {
-            (Envelope::Released(forwarding), Envelope::Released(record)) => {
-                let entry = Entry { at: entry.at, by: entry.by, term: entry.term, record };
-                out.push(Output::Forward { forwarding, entry });
-            }
-            (forwarding, record) => {
-                let entry = self.context.entry(now, record);
-                self.new_outputs.push(NewOutput::Forward { forwarding, entry });
-            }
-        }
+        let entry = self.context.entry(now, record);
+        out.push(Output::Forward { forwarding, entry });
     }
 
     pub(super) fn forwarded_back(
         &mut self,
         now: Now,
-        forwarding: &AnyPendingFact,
+        forwarding: &PendingFact,
         result: &Result<crate::ledger::outcome::Outcome, String>,
     ) {
-        if let (Envelope::Released(PendingFact::Pause(number)), Ok(_answered)) =
-            (forwarding, result)
-        {
+        if let (PendingFact::Pause(number), Ok(_answered)) = (forwarding, result) {
             self.context.pauses.logged(*number);
         }
-        if let (Envelope::New(NewPendingFact::LocalStart(number)), Ok(_answered)) =
-            (forwarding, result)
-        {
+        if let (PendingFact::LocalStart(number), Ok(_answered)) = (forwarding, result) {
             self.local_starts.logged(*number);
         }
         match result {
             // The log has accepted it, and the replica will soon show it.
             Ok(Ok(_)) => {}
             Ok(Err(_refusal)) => match forwarding {
-                Envelope::Released(PendingFact::Report(incident, attempt)) => {
+                PendingFact::Report(incident, attempt) => {
                     self.worker.drop_report(*incident, *attempt);
                 }
-                Envelope::Released(PendingFact::Evidence(incident)) => {
-                    self.worker.drop_evidence(*incident)
-                }
-                Envelope::Released(
-                    PendingFact::Start
-                    | PendingFact::Stop
-                    | PendingFact::Leave
-                    | PendingFact::Boot
-                    | PendingFact::Pause(_)
-                    | PendingFact::BudgetRequest(_)
-                    | PendingFact::BudgetReturn(_),
-                )
-                | Envelope::New(_) => {}
+                PendingFact::Evidence(incident) => self.worker.drop_evidence(*incident),
+
+                PendingFact::Start
+                | PendingFact::Stop
+                | PendingFact::Leave
+                | PendingFact::Boot
+                | PendingFact::Pause(_)
+                | PendingFact::BudgetRequest(_)
+                | PendingFact::BudgetReturn(_)
+                | PendingFact::LocalStart(_) => {}
             },
             Err(_not_reached) => {
                 if let Some(forwarded) = self.forwarded.get_mut(forwarding) {
@@ -198,6 +179,6 @@ impl Agent {
     }
 
     pub(crate) fn forget_forwarding(&mut self, forwarding: &PendingFact) {
-        self.forwarded.remove(&forwarding.clone().into());
+        self.forwarded.remove(&forwarding.clone());
     }
 }

@@ -10,14 +10,11 @@ use crate::{
         failure_detector::{self_health::SelfHealth, watched_peers::WatchedPeers},
         log_clock::LogClock,
         peer_view::View,
+        signed_documents::SignedDocuments,
     },
     document::HostFacts,
     ledger::Ledger,
-    record::{
-        ProbeResult,
-        internal::{AnyEntry, AnyRecord},
-    },
-    released::signed_documents::SignedDocuments,
+    record::{Entry, ProbeResult, Record},
     types::{
         id::{IncidentId, Labels, Name, PeerId},
         operators::Trust,
@@ -64,7 +61,7 @@ pub struct AgentContext {
     pub(crate) alarms: BTreeMap<Alarm, String>,
     pub(crate) pauses: crate::agent::local_pause::state::LocalPauses,
     /// `None` until this host has looked for risks.
-    pub(crate) risks: Option<Vec<crate::internal::Risk>>,
+    pub(crate) risks: Option<Vec<crate::types::risk::Risk>>,
     pub(crate) self_health: SelfHealth,
     pub(crate) watched: WatchedPeers,
     pub(crate) paths: crate::agent::paths::own::OwnPaths,
@@ -78,7 +75,7 @@ impl AgentContext {
             let topology = self.ledger.roster().topology();
             Expected {
                 count: self.ledger.outline().map_or(topology.running, |outline| outline.members),
-                gossip_core: crate::ledger::internal::gossip_core::of(&self.ledger),
+                gossip_core: crate::ledger::gossip_core::of(&self.ledger),
                 shard: OnceLock::new(),
             }
         })
@@ -106,7 +103,6 @@ impl AgentContext {
     }
 
     /// The hosts that gossip. `None` in a small mesh, where all do.
-    #[doc(hidden)]
     pub fn gossip_core(&self) -> Option<&BTreeSet<PeerId>> {
         self.expected().gossip_core.as_ref()
     }
@@ -180,18 +176,8 @@ impl AgentContext {
         &self.raft_status
     }
 
-    #[deprecated = "use `raft_status`"]
-    pub const fn standing(&self) -> &RaftStatus {
-        self.raft_status()
-    }
-
     pub const fn info(&self) -> &PeerInfo {
         &self.info
-    }
-
-    #[deprecated = "use `info`"]
-    pub const fn card(&self) -> &PeerInfo {
-        self.info()
     }
 
     /// The log's time, as estimated by this agent.
@@ -224,13 +210,8 @@ impl AgentContext {
         &self.self_health
     }
 
-    #[deprecated = "use `self_health`"]
-    pub const fn doubt(&self) -> &SelfHealth {
-        self.self_health()
-    }
-
     /// Creates a log entry from this agent, stamped with the log's time.
-    pub(crate) fn entry(&self, now: Now, record: AnyRecord) -> AnyEntry {
-        AnyEntry { at: self.clock.now(now), by: self.info.id, term: self.raft_status.term, record }
+    pub(crate) fn entry(&self, now: Now, record: Record) -> Entry {
+        Entry { at: self.clock.now(now), by: self.info.id, term: self.raft_status.term, record }
     }
 }

@@ -5,7 +5,7 @@
 //! its ledger has only older ones.
 
 use crate::{
-    agent::{Agent, context::AgentContext},
+    agent::{Agent, context::AgentContext, signed_documents::SignedDocuments},
     document::{
         Document, Notifier, Step,
         host_index::Index,
@@ -15,7 +15,6 @@ use crate::{
     },
     ledger::{Ledger, documents::Revision, incident::Incident},
     record::trust_document::TrustChain,
-    released::signed_documents::SignedDocuments,
     types::{
         document_key::{DocumentKey, DocumentKind},
         id::PeerId,
@@ -48,7 +47,6 @@ impl Agent {
 
 impl AgentContext {
     /// The signed keys of the notifier in an [`Output::Notify`](super::Output::Notify).
-    #[doc(hidden)]
     pub fn notifier_spec(&self, stored: &Notifier) -> NotifierSpec {
         let key = DocumentKey { kind: DocumentKind::Notifier, name: stored.name.clone() };
         let signed = self.signed_spec(self.ledger.revision_for(self.info.id), &key);
@@ -57,7 +55,6 @@ impl AgentContext {
     }
 
     /// The signed proxy and certificates for an [`Output::CheckIn`](super::Output::CheckIn).
-    #[doc(hidden)]
     pub fn check_in_client(&self) -> ClientSpec {
         self.signed_settings().map(|mesh| mesh.check_in_client.clone()).unwrap_or_default()
     }

@@ -27,7 +27,6 @@ pub const LAST_REPAIR: &str = "HEARTEN_LAST_REPAIR";
 
 /// Only for checks that learn what is normal: their latest incident, if an operator has closed it. That
 /// accepts what it was about.
-#[doc(hidden)]
 pub const LAST_CLOSED: &str = "HEARTEN_LAST_CLOSED";
 
 pub(super) fn for_check(context: &AgentContext, check: &CheckSpec) -> Variables {

@@ -8,12 +8,12 @@ use super::{
     },
 };
 use crate::{
-    internal::Guard,
+    document::spec::guard::Guard,
     ledger::{
         incident::NotificationKind,
-        internal::{HOLD_LASTS, PackageHold, review_of},
+        package_holds::{HOLD_LASTS, PackageHold, rules::review_of},
     },
-    record::{internal::HoldStage, pause::PauseSource},
+    record::{pause::PauseSource, updates::HoldStage},
     types::{id::PeerId, rendezvous_hash, time::Now},
 };
 use std::{cmp::Reverse, time::Duration};
@@ -21,7 +21,6 @@ use std::{cmp::Reverse, time::Duration};
 /// The clock of the log may lag behind that of the leader.
 const CLOCK_MARGIN: Duration = Duration::from_secs(60);
 
-#[doc(hidden)]
 impl Agent {
     /// Whether operators have signed this guard for this host, and its own policy allows it.
     pub fn has_guard(&self, guard: Guard) -> bool {

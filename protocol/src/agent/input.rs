@@ -13,6 +13,7 @@ use crate::{
         id::{IncidentId, Labels, Name, PeerId, RaftId},
         operators::Trust,
         peer_info::PeerInfo,
+        report::CheckDetails,
         verdict::Verdict,
     },
 };
@@ -66,6 +67,7 @@ pub enum Input {
         verdict: Verdict,
         /// The first lines of the check's output.
         summary: String,
+        details: CheckDetails,
     },
     /// A health report arrived, through gossip or directly.
     ReportReceived(SignedReport),
@@ -165,10 +167,13 @@ pub enum Input {
         /// Whether it is certain that no one wanted this, and that nothing else starts it again.
         is_crash: bool,
     },
+    /// The answer to [`Output::SaveLocalStarts`](super::Output::SaveLocalStarts).
+    LocalStartsSaved(Result<(), String>),
+    /// An outage needs new results of these checks.
+    ChecksDue(Vec<Name>),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Observation {
     /// The service has crashed, and nothing else starts it again.
     Crash,
@@ -177,7 +182,6 @@ pub enum Observation {
     /// All that the pattern of the check covers now.
     Items(Vec<String>),
     /// The service is not ready yet. The driver passes this on with the result of the run.
-    #[doc(hidden)]
     Starting,
 }
 

@@ -3,20 +3,12 @@
 use crate::{
     agent::context::AgentContext,
     document::spec::{SecretSpec, Spec},
-    internal::OwnSecret,
     types::id::Name,
 };
 
 impl AgentContext {
-    /// The values that are encrypted for this host alone. From format 7, new secrets have a shared value instead.
-    pub fn sealed_secrets(&self) -> Vec<(Name, Vec<u8>)> {
-        let alone = self.own_secrets().into_iter().filter(|one| one.shared.is_none());
-        alone.map(|one| (one.name, one.sealed)).collect()
-    }
-
     /// Anyone can encrypt a value, so only those in signed documents count. Otherwise, a compromised
     /// voter could replace the address of a notifier.
-    #[doc(hidden)]
     pub fn own_secrets(&self) -> Vec<OwnSecret> {
         let own = |secret: &SecretSpec| {
             let signed = secret.sealed_for_host(&self.info).map(|sealed| &sealed.bytes);
@@ -33,4 +25,13 @@ impl AgentContext {
         let specs = signed.into_iter().flat_map(|signed| signed.specs.values());
         specs.filter_map(Spec::as_secret).filter_map(own).collect()
     }
+}
+
+/// A secret that this host can decrypt.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OwnSecret {
+    pub name: Name,
+    /// Encrypted for this host: the key to `shared`, or else the value.
+    pub sealed: Vec<u8>,
+    pub shared: Option<Vec<u8>>,
 }

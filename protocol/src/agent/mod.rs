@@ -35,34 +35,34 @@ pub mod failure_detector;
 mod forwarding;
 mod guards;
 mod notes;
-#[doc(hidden)]
 pub mod protection;
 mod restart_rules;
-pub(crate) mod risks;
+pub mod risks;
 mod service_rules;
-pub(crate) mod service_steps;
-pub(crate) mod standing_approvals;
+pub mod service_steps;
+pub mod standing_approvals;
 
 mod input;
 mod job_reporters;
 mod known_leader;
 mod last_probe;
 pub mod leader;
-pub(crate) mod local_pause;
+pub mod local_pause;
 mod local_repair;
 mod local_starts;
 pub mod log_clock;
-mod mesh_secrets;
+pub mod mesh_secrets;
 pub mod output;
-#[doc(hidden)]
 pub mod paths;
 pub mod peer_view;
 pub mod quorum_watch;
 mod replica;
 mod report_size;
 pub mod shared_replica;
+mod signed_documents;
 pub mod simulation;
 mod start_rules;
+mod summary_wording;
 pub mod surgeon_script;
 mod undo_rules;
 pub mod voters;
@@ -76,7 +76,6 @@ pub use output::{
 };
 
 use crate::{
-    internal::{AnyInput, AnyPendingFact, Envelope, NewInput, NewOutput},
     ledger::{Ledger, clock_correction::Correction},
     record::Position,
     types::{
@@ -123,9 +122,7 @@ pub struct Agent {
     /// When the latest report was published, and whether a newer result waits for the next one.
     published: (Duration, bool),
     /// Facts that were forwarded to the leader, and when each is sent again.
-    forwarded: BTreeMap<AnyPendingFact, forwarding::Forwarded>,
-    /// See [`Self::take_new_outputs`].
-    new_outputs: Vec<NewOutput>,
+    forwarded: BTreeMap<PendingFact, forwarding::Forwarded>,
     stopping: Option<bool>,
     /// The log position at which this agent's start was last found in the log. `announced_boot` is
     /// the same for the host's boot id.
@@ -189,7 +186,6 @@ impl Agent {
             sequence: 0,
             published: (Duration::ZERO, false),
             forwarded: BTreeMap::new(),
-            new_outputs: Vec::new(),
             stopping: None,
             announced: None,
             was_announced: false,
@@ -225,18 +221,8 @@ impl Agent {
         &self.context.raft_status
     }
 
-    #[deprecated = "use `raft_status`"]
-    pub const fn standing(&self) -> &RaftStatus {
-        self.raft_status()
-    }
-
     pub const fn info(&self) -> &PeerInfo {
         &self.context.info
-    }
-
-    #[deprecated = "use `info`"]
-    pub const fn card(&self) -> &PeerInfo {
-        self.info()
     }
 
     pub fn log_now(&self, now: Now) -> Timestamp {
@@ -273,12 +259,6 @@ impl Agent {
 
     /// Handles one input and returns what the driver has to do.
     pub fn handle(&mut self, now: Now, input: Input) -> Vec<Output> {
-        self.handle_any(now, input.into())
-    }
-
-    /// Like [`Self::handle`]. Call [`Self::take_new_outputs`] next.
-    #[doc(hidden)]
-    pub fn handle_any(&mut self, now: Now, input: AnyInput) -> Vec<Output> {
         let (mut out, is_newly_degraded) = self.take_in(now, input);
         self.after_input(now, is_newly_degraded, &mut out);
         out
@@ -286,19 +266,6 @@ impl Agent {
 
     /// Like [`Self::handle`], but leaves the duties to the next call of that method, which must follow within a [`TICK`].
     pub fn handle_one_of_many(&mut self, now: Now, input: Input) -> Vec<Output> {
-        self.handle_any_of_many(now, input.into())
-    }
-
-    /// The outputs of the latest input that [`Output`] has no variant for. The next input drops them.
-    #[doc(hidden)]
-    pub fn take_new_outputs(&mut self) -> Vec<NewOutput> {
-        self.new_outputs.append(&mut self.leader.proposals.new_outputs);
-        std::mem::take(&mut self.new_outputs)
-    }
-
-    /// Like [`Self::handle_one_of_many`]. Call [`Self::take_new_outputs`] next.
-    #[doc(hidden)]
-    pub fn handle_any_of_many(&mut self, now: Now, input: AnyInput) -> Vec<Output> {
         let (mut out, is_newly_degraded) = self.take_in(now, input);
         self.update_self_health(now, is_newly_degraded, &mut out);
         self.context.self_health.sleeps(now.mono + TICK);
@@ -317,54 +284,26 @@ impl Agent {
         stale.into_iter().for_each(|peer| self.context.view.forget(peer));
     }
 
-    fn take_in_new(&mut self, now: Now, input: NewInput, out: &mut Vec<Output>) {
-        match input {
-            NewInput::Committed { position, entry } => self.commit(now, position, entry.as_deref()),
-            NewInput::CheckRan { check, verdict, summary, details } => {
-                if self.check_ran(now, &check, verdict, &summary, details) {
-                    self.publish_result(now, verdict, out);
-                }
-            }
-            NewInput::Proposed { proposal, result } => {
-                self.leader.proposals.proposed(now, &proposal, &result)
-            }
-            NewInput::Forwarded { forwarding, result } => {
-                self.forwarded_back(now, &forwarding, &result)
-            }
-            NewInput::LocalStartsSaved(result) => self.local_starts.saved(now, &result),
-            NewInput::ChecksDue(names) => {
-                self.checks.make_due(now.mono, |it| names.contains(&it.name))
-            }
-        }
-    }
-
     /// Also returns whether this agent has begun to distrust itself.
-    fn take_in(&mut self, now: Now, input: AnyInput) -> (Vec<Output>, bool) {
-        // They would pile up under a driver that knows only released outputs.
-        self.take_new_outputs();
+    fn take_in(&mut self, now: Now, input: Input) -> (Vec<Output>, bool) {
         let mut out = Vec::new();
         let mut is_newly_degraded = self.context.before_input(now);
-        let input = match input {
-            Envelope::Released(input) => input,
-            Envelope::New(input) => {
-                self.take_in_new(now, input, &mut out);
-                return (out, is_newly_degraded);
-            }
-        };
         match input {
             Input::Tick => {}
             Input::Standing(raft_status) => {
                 self.leader.set_raft_status(&mut self.context, raft_status)
             }
-            Input::Committed { position, entry } => {
-                self.commit(now, position, entry.map(Into::into).as_ref())
-            }
+            Input::Committed { position, entry } => self.commit(now, position, entry.as_ref()),
             Input::Restored(ledger) => self.restored(now, (*ledger).into()),
-            Input::CheckRan { check, verdict, summary } => {
-                let details = self.checks.details_in_words(&check, verdict, &summary);
-                let input = NewInput::CheckRan { check, verdict, summary, details };
-                self.take_in_new(now, input, &mut out);
+            Input::CheckRan { check, verdict, summary, details } => {
+                if self.check_ran(now, &check, verdict, &summary, details) {
+                    self.publish_result(now, verdict, &mut out);
+                }
             }
+            Input::ChecksDue(names) => {
+                self.checks.make_due(now.mono, |it| names.contains(&it.name))
+            }
+            Input::LocalStartsSaved(result) => self.local_starts.saved(now, &result),
             Input::CheckObserved { check, observation } => {
                 self.check_observed(now, &check, observation)
             }
@@ -412,10 +351,10 @@ impl Agent {
                 self.leader.suspicions.testify(peer, witness, seen, at);
             }
             Input::Proposed { proposal, result } => {
-                self.leader.proposals.proposed(now, &proposal.into(), &result)
+                self.leader.proposals.proposed(now, &proposal, &result)
             }
             Input::Forwarded { forwarding, result } => {
-                self.forwarded_back(now, &forwarding.into(), &result)
+                self.forwarded_back(now, &forwarding, &result)
             }
             Input::StartRecorded { incident, attempt } => {
                 self.start_recorded(incident, attempt);
@@ -498,7 +437,7 @@ impl Agent {
             self.worker.refuse_starts(&self.context, now);
             self.send_reports(now, out);
             self.leader.reset();
-            return;
+            return self.record_local_starts(now, out);
         }
         self.leader.suspicions.watch_peers(&mut self.context, now, out);
         self.publish_waiting_results(now, out);
@@ -520,6 +459,7 @@ impl Agent {
         } else {
             self.leader.reset();
         }
+        self.record_local_starts(now, out);
     }
 }
 

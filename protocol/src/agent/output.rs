@@ -9,7 +9,7 @@ use crate::{
         template::Facts,
     },
     ledger::incident::NotificationKind,
-    record::{Entry, ProbeResult, Unhandled},
+    record::{Entry, ProbeResult, Unhandled, local_start::LocalStart},
     types::{
         health_report::Report,
         id::{IncidentId, Name, PeerId},
@@ -52,6 +52,11 @@ pub enum Proposal {
     ExpireBudget(IncidentId),
     OpenUnhandled(PeerId, Unhandled),
     CorrectClock,
+    Trial,
+    /// With the number of the hold.
+    HoldReview(u64),
+    Risks,
+    Week,
 }
 
 /// The key of a fact that is being forwarded to the leader.
@@ -66,6 +71,8 @@ pub enum PendingFact {
     BudgetRequest(Name),
     BudgetReturn(IncidentId),
     Pause(u64),
+    /// With its number.
+    LocalStart((u64, u64)),
 }
 
 /// One attempt of a step, as the worker runs it.
@@ -187,6 +194,8 @@ pub enum Output {
     },
     /// Change the members of the Raft group. The result is `MembersChanged`.
     ChangeMembers(MemberChange),
+    /// Replace the list on the disk, also if that is full. The next agent gets it in `resume_local_starts`.
+    SaveLocalStarts(Vec<LocalStart>),
 }
 
 /// The attempt that a worker is about to start.

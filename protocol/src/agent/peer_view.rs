@@ -5,13 +5,13 @@ use crate::{
     agent::{
         paths::facts::{self, Path},
         shared_replica::Verified,
+        summary_wording,
     },
     ledger::Ledger,
-    released::wording,
     types::{
         health_report::{CheckState, Report, SignedReport},
         id::{Name, PeerId},
-        internal::report::{CheckDetails, ReportDetails},
+        report::{CheckDetails, ReportDetails},
         time::Timestamp,
         verdict::Verdict,
     },
@@ -95,14 +95,11 @@ impl View {
         self.unheard.remove(&peer);
     }
 
-    pub fn hear_own(&mut self, report: Report) {
-        self.open(Arc::new(report), None);
-    }
-
     fn open(&mut self, mut report: Arc<Report>, ledger: Option<&Ledger>) {
         match ReportDetails::take_from(&mut report) {
             Ok(details) => {
-                let details = details.unwrap_or_else(|| wording::of_report(&report, ledger));
+                let details =
+                    details.unwrap_or_else(|| summary_wording::of_report(&report, ledger));
                 self.keep(report, details);
             }
             Err(_malformed) => self.dropped += 1,
@@ -139,7 +136,7 @@ impl View {
     }
 
     /// `None` unless the host has looked for risks.
-    pub(super) fn risks(&self, peer: PeerId) -> Option<&[crate::internal::Risk]> {
+    pub(super) fn risks(&self, peer: PeerId) -> Option<&[crate::types::risk::Risk]> {
         self.peers.get(&peer)?.details.risks.as_deref()
     }
 
@@ -187,7 +184,6 @@ impl View {
     }
 
     /// The further fields of [`Self::check`].
-    #[doc(hidden)]
     pub fn details(&self, peer: PeerId, check: &Name) -> CheckDetails {
         let details = self.peers.get(&peer).and_then(|seen| seen.details.checks.get(check));
         details.cloned().unwrap_or_default()

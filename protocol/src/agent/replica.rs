@@ -4,7 +4,7 @@ use super::{Agent, failure_detector, shared_replica};
 use crate::{
     document::spec::ProbeSpec,
     ledger::{Ledger, slice::Slice},
-    record::{Position, Record, internal::AnyEntry},
+    record::{Entry, Position, Record},
     types::time::Now,
 };
 use std::sync::{Arc, OnceLock};
@@ -15,7 +15,7 @@ impl Agent {
         slice.advance(Arc::make_mut(&mut self.context.ledger));
     }
 
-    pub(super) fn commit(&mut self, now: Now, position: Position, entry: Option<&AnyEntry>) {
+    pub(super) fn commit(&mut self, now: Now, position: Position, entry: Option<&Entry>) {
         if position.index <= self.context.ledger.position().index || self.context.ledger.is_slice()
         {
             return;
@@ -31,11 +31,11 @@ impl Agent {
     pub(super) fn on_applied(
         &mut self,
         now: Now,
-        entry: &AnyEntry,
+        entry: &Entry,
         applied: &crate::ledger::outcome::Outcome,
     ) {
         self.context.clock.observe(now, self.context.ledger.last_at());
-        let Some(record) = entry.released_record() else { return };
+        let record = &entry.record;
         if applied.is_ok() && failure_detector::watched_peers::is_touched_by(record) {
             self.context.watched.changed();
             self.context.expected = OnceLock::new();

@@ -3,17 +3,15 @@
 
 use super::context::AgentContext;
 use crate::{
+    agent::summary_wording,
     codec,
     document::spec::ProbeSpec,
-    released::wording,
     types::{
         health_report::{CHECKS_OMITTED, CheckState, Report},
         id::Name,
-        internal::{
-            numbered::{Numbered, is_default},
-            report::ReportDetails,
-            since,
-        },
+        numbered::{Numbered, is_default},
+        report::ReportDetails,
+        since,
         verdict::Verdict,
     },
 };
@@ -30,7 +28,7 @@ impl AgentContext {
     pub(super) fn for_sending(&self, mut report: Report, mut details: ReportDetails) -> Report {
         let format = self.ledger.format();
         if format < since::CHECK_DETAILS {
-            wording::escape(&mut report, &details);
+            summary_wording::escape(&mut report, &details);
             return self.shortened(report, &details);
         }
         let mut report = self.shortened(report, &details);
@@ -39,7 +37,7 @@ impl AgentContext {
             report.checks.contains_key(name) && !is_default(check)
         });
         let details = details.limited_to(format);
-        if !is_default(&details) || wording::suggests_details(&report) {
+        if !is_default(&details) || summary_wording::suggests_details(&report) {
             details.put_into(&mut report);
         }
         report

@@ -4,15 +4,19 @@ use super::context::AgentContext;
 use crate::{
     document::{
         Step,
-        internal::{heals_unasked, is_for_backend, moves_leftover},
+        repair::{heals_unasked, is_for_backend, moves_leftover},
         spec::ProbeSpec,
     },
-    internal::{CheckDetails, ServiceStatus, SharedCause},
     ledger::{
+        first_restart::{has_restarted_unasked, restarted_in_vain},
         incident::Incident,
-        internal::{has_restarted_unasked, restarted_in_vain},
     },
-    types::{text::printable, time::Timestamp},
+    types::{
+        report::{CheckDetails, SharedCause},
+        service_status::ServiceStatus,
+        text::printable,
+        time::Timestamp,
+    },
 };
 
 const FAILS_VISITORS: &str = "its processes don't look stuck";

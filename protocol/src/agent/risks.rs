@@ -2,9 +2,11 @@
 
 use super::{Agent, context::AgentContext};
 use crate::{
-    internal::{RISKS_MAX, Risk},
-    ledger::internal::ignored_in,
-    types::id::{Labels, PeerId},
+    ledger::ignored::ignored_in,
+    types::{
+        id::{Labels, PeerId},
+        risk::{RISKS_MAX, Risk},
+    },
 };
 
 #[derive(Debug, Clone, PartialEq, Eq)]

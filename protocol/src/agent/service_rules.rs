@@ -7,7 +7,7 @@ use super::context::AgentContext;
 use crate::{
     document::Step,
     ledger::incident::Incident,
-    types::{internal::report::CheckDetails, refusal::Refusal, time::Timestamp, verdict::Verdict},
+    types::{refusal::Refusal, report::CheckDetails, time::Timestamp, verdict::Verdict},
 };
 use std::time::Duration;
 

@@ -11,7 +11,6 @@ use crate::{
 };
 use std::time::Duration;
 
-#[doc(hidden)]
 impl Agent {
     /// Whether this step has waited for an approval. With `mode = "ask"`, a person has only approved the careful step.
     pub fn has_approval(&self, order: &WorkOrder) -> bool {
@@ -35,34 +34,28 @@ impl Agent {
     }
 }
 
-pub(crate) mod internal {
-    use super::{Agent, Content, NotificationKind, Now};
+/// Whether the documents let `revive` and `heal` do more than `start` and `restart`.
+pub fn may_heal(agent: &Agent) -> bool {
+    agent.context.signed_settings().is_none_or(|it| !it.ask_before_healing)
+}
 
-    /// Whether the documents let `revive` and `heal` do more than `start` and `restart`.
-    pub fn may_heal(agent: &Agent) -> bool {
-        agent.context.signed_settings().is_none_or(|it| !it.ask_before_healing)
-    }
+/// A step that has waited asks this again before it acts.
+pub fn is_free_to_act(agent: &Agent, now: Now) -> bool {
+    agent.ledger().frozen().is_none() && agent.pauses_of(agent.info().id, now).is_empty()
+}
 
-    /// A step that has waited asks this again before it acts.
-    pub fn is_free_to_act(agent: &Agent, now: Now) -> bool {
-        agent.ledger().frozen().is_none() && agent.pauses_of(agent.info().id, now).is_empty()
-    }
-
-    /// For crashes that no incident has seen, because the manager was faster. `summary` follows the name of the service.
-    pub fn warn_of_crashes(agent: &mut Agent, now: Now, service: &str, summary: &str) {
-        let host = &agent.context.info.name;
-        let title = format!("{service} crashes again and again on {host}");
-        let content = Content {
-            number: 0,
-            news: NotificationKind::Recurring,
-            about: "recurring-crash",
-            problem: format!("{host}/recurring-crash/{service}"),
-            text: format!(
-                "{title}: it {summary}. No further warning follows, so look for the cause."
-            ),
-            title,
-            explain: format!("hearten host show {host}"),
-        };
-        agent.notes.add(&agent.context, now, &content.problem, &content);
-    }
+/// For crashes that no incident has seen, because the manager was faster. `summary` follows the name of the service.
+pub fn warn_of_crashes(agent: &mut Agent, now: Now, service: &str, summary: &str) {
+    let host = &agent.context.info.name;
+    let title = format!("{service} crashes again and again on {host}");
+    let content = Content {
+        number: 0,
+        news: NotificationKind::Recurring,
+        about: "recurring-crash",
+        problem: format!("{host}/recurring-crash/{service}"),
+        text: format!("{title}: it {summary}. No further warning follows, so look for the cause."),
+        title,
+        explain: format!("hearten host show {host}"),
+    };
+    agent.notes.add(&agent.context, now, &content.problem, &content);
 }

@@ -2,7 +2,7 @@
 
 use crate::{
     ledger::{Ledger, outcome::Effect},
-    record::{Position, internal::AnyEntry},
+    record::{Entry, Position},
     types::health_report::{Report, SignedReport},
 };
 use std::sync::Arc;
@@ -11,10 +11,10 @@ use std::sync::Arc;
 pub(super) fn apply(
     ledger: &mut Ledger,
     position: Position,
-    entry: Option<&AnyEntry>,
+    entry: Option<&Entry>,
 ) -> crate::ledger::outcome::Outcome {
     match entry {
-        Some(entry) => ledger.apply_any(position, entry),
+        Some(entry) => ledger.apply(position, entry),
         None => {
             ledger.skip(position);
             Ok(Effect::Done)

@@ -14,7 +14,7 @@ use crate::{
         shared_replica::{Verified, apply},
     },
     ledger::Ledger,
-    record::{Entry, Position, internal::AnyEntry},
+    record::{Entry, Position},
     types::time::Now,
 };
 use std::sync::Arc;
@@ -23,7 +23,7 @@ use std::sync::Arc;
 #[derive(Debug, Clone)]
 pub struct Applied {
     position: Position,
-    entry: Option<AnyEntry>,
+    entry: Option<Entry>,
     before: Arc<Ledger>,
     after: Arc<Ledger>,
     outcome: crate::ledger::outcome::Outcome,
@@ -32,12 +32,6 @@ pub struct Applied {
 impl Applied {
     /// Applies an entry to a copy of this ledger. `entry` is `None` for Raft's internal entries.
     pub fn new(before: Arc<Ledger>, position: Position, entry: Option<Entry>) -> Self {
-        Self::of_any(before, position, entry.map(Into::into))
-    }
-
-    /// Like [`Self::new`], for an entry of any format.
-    #[doc(hidden)]
-    pub fn of_any(before: Arc<Ledger>, position: Position, entry: Option<AnyEntry>) -> Self {
         let mut after = Ledger::clone(&before);
         let outcome = apply(&mut after, position, entry.as_ref());
         Self { position, entry, before, after: Arc::new(after), outcome }

@@ -3,14 +3,16 @@
 use super::{Agent, WorkOrder, context::AgentContext};
 use crate::{
     document::{
-        internal::{is_for_backend, repair_kind},
+        parse::standing_approval::StandingApproval,
+        repair::{is_for_backend, repair_kind},
         spec::Spec,
     },
-    internal::{LeftDown, RepairClaim, RepairKind, SharedCause, StandingApproval},
     ledger::incident::Incident,
     types::{
         document_key::{DocumentKey, DocumentKind},
-        internal::since,
+        healing::{LeftDown, RepairClaim, RepairKind},
+        report::SharedCause,
+        since,
     },
 };
 

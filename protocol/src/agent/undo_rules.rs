@@ -2,21 +2,21 @@
 
 use super::{Agent, WorkOrder, context::AgentContext, leader::notification_facts::Content};
 use crate::{
-    document::{internal::is_for_backend, spec::ProbeSpec},
-    internal::{Server, repair_claim},
+    agent::standing_approvals::repair_claim,
+    document::{repair::is_for_backend, spec::ProbeSpec},
     ledger::{
         incident::{Incident, NotificationKind},
         repair_rules,
     },
     record::{
         Record,
-        internal::{AnyRecord, RecordFields},
         operator_command::{Action, change_in},
     },
     types::{
         id::{Labels, Name, PeerId},
-        internal::since,
         refusal::Refusal,
+        report::Server,
+        since,
         time::{Now, Timestamp},
         verdict::Verdict,
     },
@@ -28,24 +28,23 @@ const SEARCHING: &str = "the host is busy, and still looks for a change that cou
 
 impl AgentContext {
     /// Goes back to an undo that was skipped, if the host has found a change since.
-    pub(super) fn offer_late_undo(&self, incident: &Incident) -> Option<AnyRecord> {
+    pub(super) fn offer_late_undo(&self, incident: &Incident) -> Option<Record> {
         let is_due =
             self.ledger.skipped_undo(incident).is_some() && self.details_of(incident).can_undo;
-        let restart = Record::Restarted { incident: incident.id };
-        is_due.then(|| {
-            RecordFields { is_for_undo: true, ..RecordFields::default() }
-                .add_to(restart, self.ledger.format())
-        })
+        let restart = Record::Restarted { incident: incident.id, is_for_undo: true };
+        is_due.then(|| restart.limited_to(self.ledger.format()))
     }
 
     /// Adds its change to a question about an undo, and its claim to a step that no person has approved.
-    pub(super) fn with_edit(&self, incident: &Incident, record: Record) -> AnyRecord {
-        let asks = matches!(record, Record::Held { refusal: Refusal::AwaitingApproval { .. }, .. })
-            && incident.next_step().is_some_and(|it| it.is_undo() && it.approve.is_some());
-        let edit = asks.then(|| self.details_of(incident).edit).flatten();
-        let is_assigned = matches!(record, Record::Assigned { .. });
-        let claim = is_assigned.then(|| repair_claim(self, incident)).flatten();
-        RecordFields { is_for_undo: false, edit, claim }.add_to(record, self.ledger.format())
+    pub(super) fn with_edit(&self, incident: &Incident, mut record: Record) -> Record {
+        if let Record::Held { refusal: Refusal::AwaitingApproval { .. }, edit, .. } = &mut record
+            && incident.next_step().is_some_and(|it| it.is_undo() && it.approve.is_some())
+        {
+            *edit = self.details_of(incident).edit;
+        } else if let Record::Assigned { claim, .. } = &mut record {
+            *claim = repair_claim(self, incident);
+        }
+        record.limited_to(self.ledger.format())
     }
 
     /// Skips a step that the host knows to be useless, so that no one is asked for it.
@@ -88,7 +87,6 @@ impl AgentContext {
     }
 }
 
-#[doc(hidden)]
 impl Agent {
     /// The digest in the approval of this very step. The leader can't choose it, because it is signed.
     pub fn approved_change(&self, order: &WorkOrder) -> Option<String> {

@@ -15,7 +15,6 @@ use crate::{
 
 impl Agent {
     /// The proxy and the certificates for the request of a step.
-    #[doc(hidden)]
     pub fn client_of(&self, order: &WorkOrder) -> ClientSpec {
         let signed = || {
             let incident = self.incident_of_step(order.incident)?;

@@ -33,8 +33,7 @@ pub struct CheckModels {
 impl CheckModels {
     /// Makes the verdict of a run worse if a metric is unusual or will soon fail. The returned
     /// summary begins with the reason.
-    #[doc(hidden)]
-    pub fn judge_run(
+    pub fn judge(
         &mut self,
         check: &CheckSpec,
         run: (Verdict, &str),
@@ -118,7 +117,6 @@ impl CheckModels {
     }
 
     /// The expected values of a check's metrics at a given time, by label.
-    #[doc(hidden)]
     pub fn expectations(
         &self,
         check: &CheckSpec,
@@ -186,11 +184,11 @@ mod tests {
         document::{LoadProbe, Probe, Thresholds, Unusual},
     };
 
-    fn check(unusual: Unusual) -> Check {
+    fn check(unusual: Unusual) -> CheckSpec {
         let per_cpu_hundredths = Thresholds::default();
         let probe = Probe::Load(LoadProbe { per_cpu_hundredths, minutes: 5 });
         let name = Name::parse("load").unwrap();
-        Check { unusual: Some(unusual), ..Check::new(name, probe) }
+        Check { unusual: Some(unusual), ..Check::new(name, probe) }.to_spec()
     }
 
     fn data(text: &str) -> Vec<Datum> {
@@ -215,7 +213,7 @@ mod tests {
             let said = check_models.judge(&check, PASS, &data("load=2 other=U total=9c"), at(run));
             assert_eq!(said, (Verdict::Pass, "all is well".to_owned()));
         }
-        let known = check_models.expected(&check, at(SEEN_MIN));
+        let known = check_models.expectations(&check, at(SEEN_MIN));
         assert_eq!(
             known.keys().collect::<Vec<_>>(),
             [&"load"],
@@ -251,11 +249,11 @@ mod tests {
         let mut check = check(Unusual { metric: Some("b".to_owned()), ..soon() });
         let mut check_models = CheckModels::default();
         check_models.judge(&check, PASS, &data("a=1 b=2 b=3"), at(0));
-        assert_eq!(check_models.expected(&check, at(1)).len(), 1);
+        assert_eq!(check_models.expectations(&check, at(1)).len(), 1);
         let many: Vec<String> = (0..100).map(|n| format!("m{n}=1")).collect();
         check.unusual = Some(soon());
         check_models.judge(&check, PASS, &data(&many.join(" ")), at(1));
-        assert_eq!(check_models.expected(&check, at(2)).len(), METRICS_MAX);
+        assert_eq!(check_models.expectations(&check, at(2)).len(), METRICS_MAX);
         check_models.retain(&BTreeSet::new());
         assert_eq!(check_models, CheckModels::default());
     }
@@ -270,7 +268,7 @@ mod tests {
         let mut check = check(soon());
         (check.unusual, check.ahead) = (None, Some(Box::new(ahead)));
         let mut check_models = CheckModels::default();
-        let mut judge = |check: &Check, minute: u32| {
+        let mut judge = |check: &CheckSpec, minute: u32| {
             let used = 50.0 + 10.0 * f64::from(minute) / 60.0;
             let text = format!("other={used}%;;60 disk={used}%;;90");
             let at = Timestamp::from_millis(1_795_219_200_000 + u64::from(minute) * 60_000);

@@ -1,20 +1,17 @@
 //! Finds the lines that explain a failure, in the output of a step or in the journal of a service.
 
-use crate::document::redaction::without_passwords;
 use crate::{
-    document::redaction::Redaction,
+    document::redaction::{Redaction, without_passwords},
     ledger::incident::{Attempt, Incident},
-    record::internal::Declined,
+    record::declined::Declined,
     types::outcome::{Outcome, Part},
 };
 
 /// The output of a step of `hearten repair` begins like this if it has changed nothing.
-#[doc(hidden)]
 pub const DECLINED: &str = crate::record::attempt_report::DECLINED;
 
 /// A second line may follow that quotes the log of the service.
-#[doc(hidden)]
-pub const AT_FAILURE: &str = crate::record::internal::AT_FAILURE;
+pub const AT_FAILURE: &str = crate::record::declined::AT_FAILURE;
 
 /// A phone shows little more.
 const LINES_MAX: usize = 3;
@@ -86,7 +83,6 @@ pub fn lines(text: &str) -> Option<String> {
 }
 
 /// Whether systemd says this about every start or failure.
-#[doc(hidden)]
 pub fn is_generic(line: &str) -> bool {
     let lower = line.to_lowercase();
     let is_progress = PROGRESS.iter().any(|start| lower.starts_with(start)) && !is_trouble(&lower);
@@ -94,7 +90,6 @@ pub fn is_generic(line: &str) -> bool {
     is_progress || (lower.contains(".service") && GENERIC.iter().any(|part| lower.contains(part)))
 }
 
-#[doc(hidden)]
 pub fn is_error(line: &str) -> bool {
     let lower = line.to_lowercase();
     is_trouble(&lower)
@@ -113,13 +108,11 @@ pub fn is_error(line: &str) -> bool {
 }
 
 /// The reason why a step of `hearten repair` has done nothing.
-#[doc(hidden)]
 pub fn why_declined(output: &str) -> Option<&str> {
     Declined::parse(output).map(|it| it.reason).filter(|it| !it.is_empty())
 }
 
 /// The part of a service's own log that says why it has ended, as one line.
-#[doc(hidden)]
 pub fn excerpt(log: &str) -> Option<String> {
     // After the reason, programs add lines such as "Aborting" and "See the log".
     const REASONS: [&str; 11] = [

@@ -5,10 +5,9 @@
 //! short-lived to be logged. So this module evaluates the rules again, with the same functions that
 //! the leader uses.
 
-pub(crate) mod account;
+pub mod account;
 pub mod cause;
 pub mod dry_run;
-#[doc(hidden)]
 pub mod power;
 mod waiting;
 mod way_out;
@@ -43,7 +42,6 @@ pub struct Sentence {
 }
 
 /// What users call the thing that a check watches: its site or other item, or else the check itself.
-#[doc(hidden)]
 pub fn subject_of(check: &Name) -> &str {
     let item = check.item().unwrap_or(check.as_str());
     item.split_once("://").map_or(item, |(_, site)| site.trim_end_matches('/'))
@@ -121,7 +119,7 @@ pub fn line(ledger: &Ledger, incident: &Incident, line: &TimelineEntry) -> Strin
         Fact::Resolved(trigger) => format!("resolved: {trigger}"),
         Fact::HandedOver(reason) => format!("handed over to a person: {reason}"),
         Fact::Closed(reason) => format!("closed by an operator: {reason}"),
-        Fact::Approved(place, by) if by == crate::ledger::internal::STANDING_APPROVER => {
+        Fact::Approved(place, by) if by == crate::ledger::standing_approvals::rules::STANDING_APPROVER => {
             format!("step {} is allowed by {by}", step(incident, *place))
         }
         Fact::Approved(place, operator) => {
@@ -231,16 +229,6 @@ fn present(
         }
         waiting => format!("now: {}", waiting.text),
     })
-}
-
-#[deprecated = "use `narrative`"]
-pub fn story(
-    ledger: &Ledger,
-    incident: &Incident,
-    leader: Option<PeerId>,
-    at: Timestamp,
-) -> Vec<Sentence> {
-    narrative(ledger, incident, leader, at)
 }
 
 fn whole_seconds(span: Duration) -> Duration {

@@ -1,10 +1,6 @@
 //! What a host has learned to expect of a service or a site. It lasts across reboots.
 
-use super::{ports::KnownPorts, roles::KnownRoles, site::SiteHistory};
-use crate::{
-    released::service::errors::KnownErrors,
-    types::{internal::recurrence::Recurrence, time::Timestamp},
-};
+use crate::types::{recurrence::Recurrence, time::Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -27,11 +23,6 @@ pub struct Expectations {
     pub program: Option<String>,
     /// When it was found to be uninstalled.
     pub uninstalled_at: Option<Timestamp>,
-    /// Release 0.4.0 has learned these four. `protocol-watch` takes them over once.
-    pub ports: KnownPorts,
-    pub site: SiteHistory,
-    pub roles: KnownRoles,
-    pub errors: KnownErrors,
     /// For a program, the unit that runs its manager.
     pub manager_unit: Option<String>,
     /// For a program of a user: its manager has served a site, or root runs that as a unit.

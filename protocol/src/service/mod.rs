@@ -14,11 +14,11 @@
 
 mod activity;
 mod backlog;
-pub(crate) mod expectations;
-pub(crate) mod history;
+pub mod expectations;
+pub mod history;
 mod landing;
 mod launch;
-pub(crate) mod ports;
+pub mod ports;
 mod rejection;
 mod roles;
 pub(crate) mod site;
@@ -30,9 +30,6 @@ mod tests;
 mod titles;
 mod wakeups;
 
-pub use crate::released::service::addresses::Addresses;
-pub use crate::released::service::errors::{ErrorContext, KnownErrors, LoggedError, Severity};
-pub use crate::released::service::traffic::{BrokenRoute, Requests, Traffic};
 pub use activity::{Activity, Listener};
 pub use backlog::Backlog;
 pub use expectations::Expectations;

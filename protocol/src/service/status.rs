@@ -1,7 +1,7 @@
 //! Combines the result of a probe with the state of its service.
 
 use super::state::ServiceState;
-use crate::types::{internal::service_status::ServiceStatus, verdict::Verdict};
+use crate::types::{service_status::ServiceStatus, verdict::Verdict};
 use std::time::Duration;
 
 /// A service that runs, but doesn't answer yet, counts as starting for this long.

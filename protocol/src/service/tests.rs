@@ -205,7 +205,7 @@ fn loop_that_ends_with_the_boot_is_forgotten_but_one_that_goes_on_is_not() {
     for (at, restarts) in [0, 5, 10, 15, 20, 25, 30].into_iter().zip(0..) {
         history.record(run(at, restarts), 0, s(at));
         if at >= 20 {
-            crate::internal::forget_restarts_of_boot(&mut history, s(18));
+            history::forget_restarts_of_boot(&mut history, s(18));
             assert_eq!(history.crash_loop(s(at)).is_some(), at == 30, "{at}");
         }
     }

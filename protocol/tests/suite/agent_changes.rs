@@ -8,13 +8,16 @@ use crate::common::{
 };
 use protocol::{
     agent::{Notification, Output},
-    internal::{CheckDetails, Server, ServiceStatus, SharedCause},
     ledger::{Ledger, apply::recovery::Recovery},
     record::{
         Record,
         operator_command::{Action, with_change},
     },
-    types::verdict::Verdict,
+    types::{
+        report::{CheckDetails, Server, SharedCause},
+        service_status::ServiceStatus,
+        verdict::Verdict,
+    },
 };
 
 const DOCUMENTS: &str = r#"

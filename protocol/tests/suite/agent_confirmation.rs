@@ -32,6 +32,7 @@ fn assignment(driver: &Driver) -> [Entry; 2] {
         worker: id(2),
         start_by: at(driver.now + 10_000),
         until: at(driver.now + 1_000_000),
+        claim: None,
     };
     [entry(opened), entry(assigned)]
 }

@@ -77,6 +77,7 @@ fn labels_that_only_the_ledger_has_start_no_step() {
         worker,
         start_by: at(now + 10_000),
         until: at(now + 1_000_000),
+        claim: None,
     };
     // The host would correct its labels, so the assignment follows at once.
     for record in [

@@ -129,7 +129,7 @@ fn early_or_repeated_on_hold_notification_is_refused() {
     mesh.order(Action::Freeze { reason: reason.clone() }).expect("frozen");
     let incident = mesh.open(2);
     let refusal = Refusal::Frozen { since: at(mesh.now), reason };
-    mesh.done(1, Record::Held { incident, refusal });
+    mesh.done(1, Record::Held { incident, refusal, edit: None });
     let called = Record::CalledAgain { incident, notifier: name("ops") };
     mesh.wait(299);
     assert!(matches!(mesh.refused(1, called.clone()), Refusal::WrongState { .. }));

@@ -6,7 +6,7 @@ use crate::common::{
 };
 use protocol::{
     agent::{Observation, Output},
-    internal::{CheckDetails, ServiceStatus},
+    types::{report::CheckDetails, service_status::ServiceStatus},
 };
 
 const NOTIFIER: &str =

@@ -481,6 +481,6 @@ fn incident_waits_for_approval_only_once_it_can_be_given() {
     };
     assert_eq!(code(&mesh), "leader");
     let refusal = mesh.assign_refused(incident, 2);
-    mesh.done(1, Record::Held { incident, refusal });
+    mesh.done(1, Record::Held { incident, refusal, edit: None });
     assert_eq!(code(&mesh), "awaiting-approval");
 }

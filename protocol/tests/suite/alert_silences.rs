@@ -169,7 +169,7 @@ fn every_alert_of_an_incident_needs_a_silence() {
     assert!(!is_silenced(&mesh, incident));
     mesh.done(1, created("b", "disk=b host=web-2", HOUR));
     let refusal = mesh.assign_refused(incident, 2);
-    mesh.done(1, Record::Held { incident, refusal });
+    mesh.done(1, Record::Held { incident, refusal, edit: None });
     mesh.wait(1_800);
     assert_eq!(mesh.ledger.alerts().firing(at(mesh.now)).count(), 0);
     assert!(is_silenced(&mesh, incident), "the end of the alerts must not start the repair");

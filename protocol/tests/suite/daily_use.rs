@@ -7,7 +7,6 @@ use crate::common::{
     jobs, next_revision, seconds,
 };
 use protocol::{
-    internal::{CheckDetails, ServiceStatus},
     record::{
         Record,
         pause::{Pause, PauseSource},
@@ -15,6 +14,8 @@ use protocol::{
     types::{
         alert::{Alert, AlertEvent},
         job::{JobEvent, JobRef, Signal},
+        report::CheckDetails,
+        service_status::ServiceStatus,
         verdict::Verdict,
     },
 };

@@ -4,7 +4,6 @@ use crate::common::{Mesh, at, id, info, key, name, operator};
 use protocol::{
     agent::evidence_replicas::keepers,
     document::signatures::sign_bytes,
-    internal::{LogRequest, SignedLogRequest},
     ledger::{
         Ledger,
         incident::{CANDIDATES_MAX, Incident},
@@ -12,6 +11,7 @@ use protocol::{
     record::{
         Record,
         evidence_request::{AccessDenied, EvidenceRequest},
+        log_request::{LogRequest, SignedLogRequest},
     },
     types::{
         id::{IncidentId, PeerId},

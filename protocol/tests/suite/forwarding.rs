@@ -74,18 +74,19 @@ fn table() -> Vec<(Record, bool, bool)> {
                 worker: id(2),
                 start_by: Timestamp::default(),
                 until: Timestamp::default(),
+                claim: None,
             },
             false,
             true,
         ),
         (Record::Reported { incident, attempt, report: ended(Outcome::Failed) }, true, false),
         (Record::Lost { incident, attempt, reason: String::new() }, false, true),
-        (Record::Held { incident, refusal: Refusal::NoRunbook }, false, true),
+        (Record::Held { incident, refusal: Refusal::NoRunbook, edit: None }, false, true),
         (Record::Resolved { incident, reason: String::new() }, false, true),
         (Record::HandedOver { incident, reason: String::new() }, false, true),
         (Record::Called { incident, step: 0 }, false, true),
         (Record::Skipped { incident, step: 0, refusal: Refusal::NoRunbook }, false, true),
-        (Record::Restarted { incident }, false, true),
+        (Record::Restarted { incident, is_for_undo: false }, false, true),
         (Record::CalledAgain { incident, notifier: name("ops") }, false, true),
         (Record::HostRebooted { peer: id(2), boot_id: "b".to_owned() }, true, false),
         (crate::common::budget_request(None), true, false),
@@ -112,6 +113,10 @@ fn table() -> Vec<(Record, bool, bool)> {
         ),
         (Record::PeerReplaced { token: TokenId(1), peer: info(2) }, false, true),
         (Record::ClockCorrected { by: std::time::Duration::from_secs(60) }, false, true),
+        (Record::StartedLocally(Box::default()), true, false),
+        (Record::PackagesHeld(Box::default()), false, true),
+        (Record::UpdateProgressed(Box::default()), false, true),
+        (Record::Announced(Box::default()), false, true),
         (Record::Streamed { batch: Batch::place(name("s"), "t".to_owned(), 0, 0) }, false, true),
         (Record::Claimed { incident, attempt, operation: [1; 32] }, true, false),
         (Record::Operated { operation: 1, report: ended(Outcome::Failed) }, true, false),
@@ -172,6 +177,10 @@ fn table() -> Vec<(Record, bool, bool)> {
             | Record::TrustChanged { .. }
             | Record::OperatorsChanged { .. }
             | Record::Proposed { .. }
+            | Record::StartedLocally(_)
+            | Record::PackagesHeld(_)
+            | Record::UpdateProgressed(_)
+            | Record::Announced(_)
             | Record::NotRebooted { .. } => {}
         }
     }

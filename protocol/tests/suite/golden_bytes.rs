@@ -104,6 +104,7 @@ fn records() -> Vec<(&'static str, Record)> {
                 worker: id(2),
                 start_by: moment(10_000),
                 until: moment(80_000),
+                claim: None,
             },
         ),
         ("reported", Record::Reported { incident, attempt, report: ended(Outcome::TimedOut) }),
@@ -117,6 +118,7 @@ fn records() -> Vec<(&'static str, Record)> {
                     limit: 2,
                     in_flight: 2,
                 },
+                edit: None,
             },
         ),
         ("resolved", Record::Resolved { incident, reason: reason() }),
@@ -155,7 +157,7 @@ fn records() -> Vec<(&'static str, Record)> {
         ),
         ("opened-ladder", Record::Opened { peer: id(2), trigger: on_a_ladder() }),
         ("skipped", Record::Skipped { incident, step: 1, refusal: Refusal::NoRunbook }),
-        ("restarted", Record::Restarted { incident }),
+        ("restarted", Record::Restarted { incident, is_for_undo: false }),
         ("booted", Record::HostRebooted { peer: id(2), boot_id: "3f-a".to_owned() }),
         ("budget-requested", crate::common::budget_request(Some(incident))),
         ("budget-returned", crate::common::journal(incident, 1)),
@@ -171,11 +173,12 @@ fn records() -> Vec<(&'static str, Record)> {
                     silent: 10,
                     until: moment(300_700),
                 },
+                edit: None,
             },
         ),
         (
             "held-no-storm",
-            Record::Held { incident, refusal: Refusal::NoStorm { silent: 3, of: 10 } },
+            Record::Held { incident, refusal: Refusal::NoStorm { silent: 3, of: 10 }, edit: None },
         ),
         ("alerted", Record::AlertEventsReceived { words: words() }),
         ("jobs-told", Record::JobEventsReceived { words: job_words(), nonce: Some(7) }),
@@ -355,7 +358,7 @@ fn ledger() -> Ledger {
     let mut mesh = Mesh::of(2);
     mesh.documents(DOCUMENTS).expect("valid");
     let incident = mesh.open(2);
-    mesh.done(1, Record::Held { incident, refusal: Refusal::NoRunbook });
+    mesh.done(1, Record::Held { incident, refusal: Refusal::NoRunbook, edit: None });
     mesh.assign(incident, 2);
     mesh.report(incident, 2, Outcome::Failed);
     mesh.done(

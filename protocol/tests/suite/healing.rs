@@ -7,12 +7,16 @@ use crate::common::{
     id,
 };
 use protocol::{
-    internal::{
-        CheckDetails, Cure, EarlierOutages, EditId, LeftDown, Server, ServiceStatus, SharedCause,
-    },
     ledger::incident::NotificationKind::{self, *},
     record::operator_command::Action,
-    types::{format::Format, verdict::Verdict},
+    types::{
+        format::Format,
+        healing::{Cure, EarlierOutages, LeftDown},
+        report::{CheckDetails, Server, SharedCause},
+        service_status::ServiceStatus,
+        shared_change::EditId,
+        verdict::Verdict,
+    },
 };
 
 const DOCUMENTS: &str = r#"
@@ -311,8 +315,11 @@ fn account_of_a_repair_names_the_service_and_only_the_steps_that_have_run() {
     fail(&mut driver, 2);
     driver.pass(90_000);
     let incident = driver.ledger.open_incidents().next().expect("it asks").clone();
-    let told =
-        protocol::internal::account(driver.host(1).agent.context(), &incident, incident.opened_at);
+    let told = protocol::explain::account::account(
+        driver.host(1).agent.context(),
+        &incident,
+        incident.opened_at,
+    );
     let told = Vec::from_iter(told.into_iter().map(|it| it.text));
     let beginnings = [
         "the check of app.service fails on web-2",

@@ -6,7 +6,7 @@ use crate::{
 };
 use protocol::{
     agent::leader::update_turns::{TurnRequest, UpdateStage},
-    ledger::internal::{PackageHold, extension_selector},
+    ledger::package_holds::{PackageHold, rules::extension_selector},
     record::operator_command::Action,
     types::{format::Format, verdict::Verdict},
 };

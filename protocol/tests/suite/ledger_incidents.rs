@@ -30,7 +30,7 @@ fn lost(incident: IncidentId, attempt: u32) -> Record {
 }
 
 fn held(incident: IncidentId, refusal: Refusal) -> Record {
-    Record::Held { incident, refusal }
+    Record::Held { incident, refusal, edit: None }
 }
 
 fn close(mesh: &mut Mesh, incident: IncidentId) {

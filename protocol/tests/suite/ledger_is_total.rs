@@ -227,6 +227,7 @@ fn write(mesh: &mut Mesh, step: &Step) -> Option<(u64, Record)> {
                 worker: id(worker),
                 start_by: at(mesh.now + 10_000),
                 until: at(mesh.now + if *short { 0 } else { 30_000 }),
+                claim: None,
             };
             (1, record)
         }
@@ -246,7 +247,7 @@ fn write(mesh: &mut Mesh, step: &Step) -> Option<(u64, Record)> {
             let attempt = last(incident).unwrap_or(1);
             let asked = Refusal::UnknownOutcome { incident, attempt };
             let refusal = if *asks { asked } else { Refusal::NoRunbook };
-            (1, Record::Held { incident, refusal })
+            (1, Record::Held { incident, refusal, edit: None })
         }
         Step::Resolve(back) => {
             (1, Record::Resolved { incident: incident(ledger, *back), reason: String::new() })

@@ -31,7 +31,16 @@ fn assigned(
     (attempt, step, worker, start_by, until): (u32, u32, u64, Timestamp, Timestamp),
 ) -> Record {
     let part = Part::Act;
-    Record::Assigned { incident, attempt, step, part, worker: id(worker), start_by, until }
+    Record::Assigned {
+        incident,
+        attempt,
+        step,
+        part,
+        worker: id(worker),
+        start_by,
+        until,
+        claim: None,
+    }
 }
 
 #[test]

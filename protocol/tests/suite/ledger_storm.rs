@@ -136,10 +136,13 @@ fn storm_notifies_once_instead_of_once_per_silent_host() {
     let reason = "at its end".to_owned();
     assert_eq!(word(&mesh.refused(1, Record::HandedOver { incident, reason })), "storm-brake");
     let refusal = Refusal::UnknownOutcome { incident, attempt: 1 };
-    assert_eq!(word(&mesh.refused(1, Record::Held { incident, refusal })), "storm-brake");
+    assert_eq!(
+        word(&mesh.refused(1, Record::Held { incident, refusal, edit: None })),
+        "storm-brake"
+    );
     let refusal =
         Refusal::StormBrake { since: Timestamp::default(), silent: 4, until: Timestamp::default() };
-    mesh.done(1, Record::Held { incident, refusal });
+    mesh.done(1, Record::Held { incident, refusal, edit: None });
     assert_eq!(mesh.ledger.notices_due().count(), 1);
     // Only one storm can be open at a time.
     let trigger = storm(&mesh, &[7, 8, 9, 10]);

@@ -8,15 +8,15 @@ use crate::common::{
 };
 use protocol::{
     agent::LocalPolicy,
-    internal::{AnyEntry, CheckDetails, Envelope, ServiceStatus},
     ledger::incident::Fact,
     record::{
-        Record,
-        internal::NewRecord,
+        Entry, Record,
         operator_command::Action,
         pause::{Pause, PauseSource},
     },
-    types::{outcome::Outcome, verdict::Verdict},
+    types::{
+        outcome::Outcome, report::CheckDetails, service_status::ServiceStatus, verdict::Verdict,
+    },
 };
 use std::time::Duration;
 
@@ -78,8 +78,8 @@ fn each_crash_is_repaired_also_after_a_restart_and_is_logged_once() {
     assert_eq!(logged(&driver), [Some(Outcome::Succeeded); 3]);
     assert!(driver.ledger.incidents().values().all(|one| one.was_repaired()));
     assert_eq!((driver.executed().len(), driver.local_starts[&2].len()), (3, 0));
-    let record = Envelope::New(NewRecord::StartedLocally(Box::new(first)));
-    let copy = AnyEntry { at: at(driver.now), by: id(2), term: driver.term, record };
+    let record = Record::StartedLocally(Box::new(first));
+    let copy = Entry { at: at(driver.now), by: id(2), term: driver.term, record };
     assert!(driver.commit(copy).1.is_err());
 }
 

@@ -51,7 +51,7 @@ mod daily_use;
 mod default_limits;
 mod document_tests;
 mod documents;
-mod envelopes;
+mod escaped_records;
 mod evidence_copies;
 mod evidence_documents;
 mod forwarding;

@@ -8,10 +8,15 @@ use crate::common::{
 };
 use protocol::{
     agent::{DeliveryError, Observation, RetryAfter, alarms::Alarm},
-    internal::{CheckDetails, Server, ServiceStatus, SharedCause},
     ledger::incident::NotificationKind,
     record::operator_command::Action,
-    types::{id::IncidentId, job::Signal, verdict::Verdict},
+    types::{
+        id::IncidentId,
+        job::Signal,
+        report::{CheckDetails, Server, SharedCause},
+        service_status::ServiceStatus,
+        verdict::Verdict,
+    },
 };
 use std::collections::BTreeSet;
 

@@ -6,14 +6,13 @@ use crate::common::{
     id,
 };
 use protocol::{
-    agent::Observation,
-    internal::{
-        CheckDetails, OutagePart,
-        ServiceStatus::{self, *},
-        SharedCause, leading_incident,
-    },
+    agent::{Observation, leader::outages::leading_incident},
     record::operator_command::Action,
-    types::id::Name,
+    types::{
+        id::Name,
+        report::{CheckDetails, OutagePart, SharedCause},
+        service_status::ServiceStatus::{self, *},
+    },
 };
 
 const DOCUMENTS: &str = r#"

@@ -7,10 +7,14 @@ use crate::common::{
     ordered,
 };
 use protocol::{
-    agent::Notification,
-    internal::{CheckDetails, Risk, RiskId, RiskKind, ServiceStatus, report_risks},
+    agent::{Notification, risks::report_risks},
     record::{Record, operator_command::Action},
-    types::verdict::Verdict,
+    types::{
+        report::CheckDetails,
+        risk::{Risk, RiskId, RiskKind},
+        service_status::ServiceStatus,
+        verdict::Verdict,
+    },
 };
 
 const HOUR: u64 = 3_600_000;

@@ -136,7 +136,7 @@ fn lock_is_shared_by_name_and_held_until_no_attempt_can_act() {
     mesh.report(incidents[0], 1, Outcome::Failed);
     mesh.climb(same, 3, Outcome::Unknown);
     let refusal = mesh.incident(same).stuck().expect("a person has to decide");
-    mesh.done(1, Record::Held { incident: same, refusal });
+    mesh.done(1, Record::Held { incident: same, refusal, edit: None });
     assert_eq!(mesh.assign_refused(incidents[1], 2).word(), "locked");
     close(&mut mesh, same);
     mesh.assign(incidents[1], 2);

@@ -12,15 +12,21 @@ use protocol::{
         checks::settling::{Settled, Settling},
         leader::update_turns::{Turn, TurnRequest, UpdateStage},
     },
-    internal::{CheckDetails, EditId, Packages, ServiceStatus},
-    ledger::{internal::HOLD_LASTS, outcome::Outcome},
+    ledger::{outcome::Outcome, package_holds::HOLD_LASTS},
     record::{
         Record,
-        internal::BadPackages,
         operator_command::{Action, with_change},
         pause::{Pause, PauseSource},
+        updates::BadPackages,
     },
-    types::{format::Format, id::IncidentId, verdict::Verdict},
+    types::{
+        format::Format,
+        id::IncidentId,
+        report::CheckDetails,
+        service_status::ServiceStatus,
+        shared_change::{EditId, Packages},
+        verdict::Verdict,
+    },
 };
 use std::time::Duration;
 

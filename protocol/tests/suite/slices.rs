@@ -5,14 +5,13 @@ use crate::common::{
     without_evidence,
 };
 use protocol::{
-    agent::{Agent, AgentConfig},
+    agent::{Agent, AgentConfig, mesh_secrets::OwnSecret},
     codec,
     document::{
         Secret,
         bundle::Canary,
         secret::{Abridged, SealedValue},
     },
-    internal::OwnSecret,
     ledger::{
         Ledger,
         slice::{Affected, Slice, Slicer},

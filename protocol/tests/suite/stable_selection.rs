@@ -3,7 +3,6 @@
 use crate::common::{Mesh, id, name};
 use protocol::{
     document::bundle::{Bundle, Source},
-    ledger::internal::is_older_than,
     record::Record,
     types::format::Format,
 };
@@ -40,7 +39,6 @@ fn stored_conditions_keep_their_hosts_and_new_ones_find_names() {
 
             mesh.upgrade();
             assert_eq!(selected(&mesh, "old"), before, "after the upgrade: {case}");
-            assert_eq!(is_older_than(&mesh.ledger, Format(8)), format < Format(8));
 
             mesh.documents(&check("new", "'web-4'")).expect("valid");
             assert_eq!(selected(&mesh, "new"), [4], "{case}");

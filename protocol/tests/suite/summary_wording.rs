@@ -2,9 +2,11 @@
 
 use crate::common::{Mesh, driver::Driver, id, sign_report};
 use protocol::{
-    agent::{Output, peer_view::View},
-    internal::{CheckDetails, Envelope, NewInput},
-    types::{alert::EXPIRED, format::Format, health_report::Report, id::Name, verdict::Verdict},
+    agent::{Input, Output, peer_view::View},
+    types::{
+        alert::EXPIRED, format::Format, health_report::Report, id::Name, report::CheckDetails,
+        verdict::Verdict,
+    },
 };
 
 const FORMATS: [Format; 2] = [Format(6), Format::NEWEST];
@@ -31,6 +33,10 @@ fn run(format: Format, probe: &str, verdict: Verdict, summary: &str) -> Driver {
     driver.effects.clear();
     driver.host(2).findings.insert("parent".to_owned(), verdict);
     driver.host(2).summaries.insert("parent".to_owned(), summary.to_owned());
+    // Only a built-in probe can tell that a service is starting.
+    let is_starting = probe == TCP && verdict == Verdict::Unknown;
+    let details = CheckDetails { is_starting, ..CheckDetails::default() };
+    driver.host(2).details.insert("parent".to_owned(), details);
     driver.pass(5_000);
     driver.fails(2);
     driver.pass(20_000);
@@ -77,7 +83,10 @@ fn starting_service_is_known_to_the_leader_in_each_format() {
         assert_eq!(driver.executed(), []);
         let (view, sent) = (driver.hosts[&1].agent.view(), published(&driver));
         assert!(view.details(id(2), &parent()).is_starting);
-        assert!(sent.checks[&parent()].is_starting(), "older hosts read the summary");
+        assert!(
+            sent.checks[&parent()].summary.starts_with("starting: "),
+            "older hosts read the summary"
+        );
         let details = (format > Format(6)).then_some("AQEBAQZwYXJlbnQBAQE");
         assert_eq!(sent.facts.get("#").map(String::as_str), details);
         assert!(!view.report(id(2)).unwrap().facts.contains_key("#"), "users see the facts");
@@ -91,10 +100,10 @@ fn details_of_a_run_count_and_its_wording_does_not() {
         driver.now += 2_000;
         let now = driver.clock(2);
         // This starts the check, and the driver does not answer.
-        driver.host(2).agent.handle(now, protocol::agent::Input::Tick);
+        driver.host(2).agent.handle(now, Input::Tick);
         let details = CheckDetails { is_starting, ..CheckDetails::default() };
         let (check, verdict, summary) = (parent(), Verdict::Unknown, summary.to_owned());
-        driver.tell(2, Envelope::New(NewInput::CheckRan { check, verdict, summary, details }));
+        driver.tell(2, Input::CheckRan { check, verdict, summary, details });
         let view = view_of(&driver, published(&driver));
         assert_eq!(view.check(id(2), &parent()).unwrap().verdict, verdict);
         assert_eq!(view.details(id(2), &parent()).is_starting, is_starting);

@@ -127,7 +127,7 @@ fn budgets_are_not_recalled_if_that_cannot_help() {
     grant(&mut mesh, 2, None);
     let incident = mesh.open(5);
     let refusal = mesh.assign_refused(incident, 5);
-    mesh.done(1, Record::Held { incident, refusal });
+    mesh.done(1, Record::Held { incident, refusal, edit: None });
     assert!(mesh.ledger.recalls_budgets());
     mesh.opened(2, silent(900, &[1, 3, 4].map(|host| (host, ProbeResult::NoAnswer))));
     assert!(!mesh.ledger.recalls_budgets());

@@ -6,7 +6,6 @@ use std::fmt;
 
 /// Why a text names no document.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum DocumentKeyError {
     #[error("{0}")]
     Name(String),
@@ -47,21 +46,6 @@ impl DocumentKind {
         Self::Mesh,
     ];
 
-    /// The kinds of release 0.1.0.
-    #[deprecated = "use `LISTED`, which also has later kinds"]
-    pub const ALL: [Self; 10] = [
-        Self::Check,
-        Self::Runbook,
-        Self::Ladder,
-        Self::Notifier,
-        Self::Maintenance,
-        Self::Stream,
-        Self::Host,
-        Self::AgentlessHost,
-        Self::Limits,
-        Self::Mesh,
-    ];
-
     /// Whether a mesh has only one such document, which has no name.
     pub const fn is_single(self) -> bool {
         matches!(self, Self::Limits | Self::Mesh)
@@ -90,11 +74,6 @@ impl DocumentKey {
             Some(kind) => Ok(Self { kind, name }),
             None => Err(DocumentKeyError::Kind),
         }
-    }
-
-    #[deprecated = "use `from_text`, whose error is an enum"]
-    pub fn parse(text: &str) -> Result<Self, String> {
-        Self::from_text(text).map_err(|error| error.to_string())
     }
 }
 

@@ -37,7 +37,7 @@ pub enum Feature {
     /// The ledger drops old revisions.
     BoundedHistory,
     /// Snapshots contain the state that the features below need.
-    LaterState,
+    SnapshotOfFormat6,
     /// Services get time to start after a step, after a boot, and while systemd starts them.
     TimeToStart,
     /// The default limits repair dead services one at a time, however few hosts are healthy.
@@ -73,7 +73,7 @@ impl Feature {
     const fn since(self) -> Format {
         match self {
             Self::BoundedHistory => Format(5),
-            Self::LaterState
+            Self::SnapshotOfFormat6
             | Self::TimeToStart
             | Self::OneAtATime
             | Self::CertainSilence

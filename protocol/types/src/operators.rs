@@ -125,7 +125,6 @@ pub struct Trust {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum OperatorsError {
     #[error("the key of {0} would be used twice: use a new key")]
     KeyUsedTwice(Name),

@@ -44,7 +44,6 @@ pub struct Run {
 impl PeerInfo {
     /// Hosts gossip only within their shard. Only simulations have more than one. It has nothing to
     /// do with the cells of a large mesh.
-    #[doc(hidden)]
     pub const fn gossip_shard(&self) -> u32 {
         self.cell
     }

@@ -7,7 +7,6 @@ use std::{cell::Cell, fmt, time::Duration};
 
 /// Why a text is no timestamp.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum TimestampError {
     #[error("{0}")]
     Malformed(String),
@@ -55,11 +54,6 @@ impl Timestamp {
             Ok(millis) => Ok(Self(millis)),
             Err(_negative) => Err(TimestampError::TooEarly(text.to_owned())),
         }
-    }
-
-    #[deprecated = "use `from_rfc3339`, whose error is an enum"]
-    pub fn parse(text: &str) -> Result<Self, String> {
-        Self::from_rfc3339(text).map_err(|error| error.to_string())
     }
 }
 

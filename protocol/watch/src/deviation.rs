@@ -11,7 +11,7 @@ use protocol::types::{
     id::{Name, PeerId},
     time::{Now, Timestamp},
 };
-use protocol_changes::internal::earlier;
+use protocol_changes::earlier;
 use serde::{Deserialize, Serialize};
 use std::{net::SocketAddr, time::Duration};
 

@@ -7,8 +7,8 @@
 pub use crate::reason_to_ask::{Rival, Unloaded};
 use crate::{healing::Stall, progress::Progress, reason_to_ask::ReasonToAsk};
 use protocol::{
-    internal::LeftDown,
     service::{DataSpace, Phase, Purpose, ServiceFacts, ServiceHistory, ServiceState},
+    types::healing::LeftDown,
 };
 use std::time::Duration;
 

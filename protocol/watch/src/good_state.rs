@@ -2,8 +2,7 @@
 
 use crate::{logged::Shape, rules::timers::Timers};
 use protocol::{
-    internal::KnownPorts,
-    service::{KnownRoles, SiteHistory},
+    service::{KnownRoles, SiteHistory, ports::KnownPorts},
     types::time::Timestamp,
 };
 use serde::{Deserialize, Serialize};
@@ -90,4 +89,11 @@ pub(crate) struct Rhythm {
     pub(crate) gap: Duration,
     #[serde(skip)]
     pub(crate) last: Option<Duration>,
+}
+
+/// An entry in the `services.json` of release 0.4.0 or older. Its roles, ports, errors and site are a good state.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct LearnedService {
+    pub(crate) expected: GoodState,
 }

@@ -8,14 +8,12 @@ use crate::{
     rules::state::Service,
     sample::CheckKind,
 };
-use protocol::{
-    internal::ServiceStatus,
-    types::{
-        id::Name,
-        time::{Now, Timestamp},
-    },
+use protocol::types::{
+    id::Name,
+    service_status::ServiceStatus,
+    time::{Now, Timestamp},
 };
-use protocol_changes::internal::earlier;
+use protocol_changes::earlier;
 use std::{collections::BTreeMap, time::Duration};
 
 /// A failure so soon after a start is a failure of that start.

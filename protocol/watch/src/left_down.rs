@@ -1,8 +1,8 @@
 //! Finds the units that are down although they have not crashed, and no person has stopped them.
 
 use protocol::{
-    internal::LeftDown,
     service::{Ending, Phase, Purpose, ServiceFacts, ServiceHistory},
+    types::healing::LeftDown,
 };
 use std::time::Duration;
 

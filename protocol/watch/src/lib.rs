@@ -1,9 +1,9 @@
-//! Remembers how each service of a host last worked, and compares each sample with that. Only Hearten's own crates use it.
+//! Remembers how each service of a host last worked, and compares each sample with that.
 //!
 //! The host samples, stores and acts. This crate reads no clock and no file, so tests replay recorded inputs.
 //!
 //! - `sample` has the inputs. `logged` finds errors, shapes of lines and `requests` in logs.
-//! - `good_state` is how a service last worked. `released` takes over what release 0.4.0 has learned.
+//! - `good_state` is how a service last worked.
 //! - `rules` compare a sample with that state. Each difference is a `deviation`, which only evidence of health ends.
 //! - `service` applies the rules, and returns the `health` of a service.
 //! - `absence` says whether a unit or a program that doesn't run is missed, and `left_down` why a unit is down.
@@ -16,8 +16,6 @@
 //! - `risks` finds the faults that a boot, a date or a full disk will show.
 //! - `past` remembers how earlier outages have ended.
 //! - `watch` has the entry, `Watch::handle(now, input)`.
-
-#![doc(hidden)]
 
 mod absence;
 mod deviation;
@@ -32,7 +30,6 @@ mod outage;
 mod past;
 mod progress;
 mod reason_to_ask;
-mod released;
 mod removal;
 mod repair;
 mod requests;
@@ -49,46 +46,41 @@ mod traffic;
 mod undo;
 mod watch;
 
-/// Items for Hearten's own crates.
-pub mod internal {
-    pub use crate::{
-        absence::{ProgramFinding, UnitFinding, UnitLook, Unlisted},
-        deviation::Client,
-        hanging_requests::{Thread, Wait, Waits},
-        healing::{Stall, Suspect},
-        health::{Effect, Fault, Health},
-        left_down::{DownLook, awaits_boot},
-        logged::{Logged, Shape},
-        progress::{Look, Progress},
-        reason_to_ask::{ReasonToAsk, Sign},
-        released::ReleasedService,
-        removal::{Files, Removal, RemovalLook},
-        repair::{ChangeEvidence, fit_repair, fit_restart},
-        requests::Tally,
-        results::Times,
-        risks::{
-            Ripening,
-            boot::{BootGap, MountLook, Starter},
-            certificates::{Certificate, Expiry},
-            growth::{Growth, Measure, Resource},
-        },
-        rules::{site::NextVisit, timers::Timer},
-        sample::{
-            Cause, CheckKind, CheckResult, Clients, Complaint, DownBackend, Input, Loads,
-            PortSample, Reach, Run, Sample, SiteSample, Visit, WorkSample,
-        },
-        search::{
-            Search,
-            leads::Leads,
-            lines::{LogText, LogTimes},
-            links::Links,
-            restart::{Causes, Conditions, Lookups, RestartFindings, TargetKind},
-            routes::{Backend, ServerKind, SiteRoute},
-            trail::Dependency,
-        },
-        swarm::{SwarmTask, TaskState, judge_replicas},
-        traffic::Traffic,
-        undo::{Decision, Harm, Proof, Recovery},
-        watch::Watch,
-    };
-}
+pub use absence::{ProgramFinding, UnitFinding, UnitLook, Unlisted};
+pub use deviation::Client;
+pub use good_state::LearnedService;
+pub use hanging_requests::{Thread, Wait, Waits};
+pub use healing::{Stall, Suspect};
+pub use health::{Effect, Fault, Health};
+pub use left_down::{DownLook, awaits_boot};
+pub use logged::{Logged, Shape};
+pub use progress::{Look, Progress};
+pub use reason_to_ask::{ReasonToAsk, Sign};
+pub use removal::{Files, Removal, RemovalLook};
+pub use repair::{ChangeEvidence, fit_repair, fit_restart};
+pub use requests::Tally;
+pub use results::Times;
+pub use risks::{
+    Ripening,
+    boot::{BootGap, MountLook, Starter},
+    certificates::{Certificate, Expiry},
+    growth::{Growth, Measure, Resource},
+};
+pub use rules::{site::NextVisit, timers::Timer};
+pub use sample::{
+    Cause, CheckKind, CheckResult, Clients, Complaint, DownBackend, Input, Loads, PortSample,
+    Reach, Run, Sample, SiteSample, Visit, WorkSample,
+};
+pub use search::{
+    Search,
+    leads::Leads,
+    lines::{LogText, LogTimes},
+    links::Links,
+    restart::{Causes, Conditions, Lookups, RestartFindings, TargetKind},
+    routes::{Backend, ServerKind, SiteRoute},
+    trail::Dependency,
+};
+pub use swarm::{SwarmTask, TaskState, judge_replicas};
+pub use traffic::Traffic;
+pub use undo::{Decision, Harm, Proof, Recovery};
+pub use watch::Watch;

@@ -9,9 +9,8 @@ use crate::{
     sample::CheckKind,
 };
 use protocol::{
-    internal::ServiceStatus,
     service::SiteAnswer,
-    types::{id::Name, time::Now},
+    types::{id::Name, service_status::ServiceStatus, time::Now},
 };
 use std::{collections::BTreeMap, time::Duration};
 

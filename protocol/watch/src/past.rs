@@ -1,8 +1,8 @@
 //! Remembers the earlier outages of a check, and what was done before the latest one ended.
 
-use protocol::{
-    internal::{Cure, EarlierOutages},
-    types::time::Timestamp,
+use protocol::types::{
+    healing::{Cure, EarlierOutages},
+    time::Timestamp,
 };
 use serde::{Deserialize, Serialize};
 use std::time::Duration;

@@ -3,9 +3,12 @@
 use crate::{reason_to_ask::ReasonToAsk, search::restart::RestartFindings};
 use protocol::{
     document::spec::ProbeSpec,
-    internal::{CheckDetails, ServiceStatus, SharedCause},
+    types::{
+        report::{CheckDetails, SharedCause},
+        service_status::ServiceStatus,
+    },
 };
-use protocol_changes::internal::Basis;
+use protocol_changes::Basis;
 use std::time::Duration;
 
 /// A new agent has run each check of the recipes by then.

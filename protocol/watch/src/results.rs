@@ -8,13 +8,12 @@ use crate::{
     past::Past,
     sample::{Cause, CheckKind, CheckResult},
 };
-use protocol::{
-    internal::{Cure, ServiceStatus},
-    types::{
-        id::Name,
-        time::{Now, Timestamp},
-        verdict::Verdict,
-    },
+use protocol::types::{
+    healing::Cure,
+    id::Name,
+    service_status::ServiceStatus,
+    time::{Now, Timestamp},
+    verdict::Verdict,
 };
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, time::Duration};

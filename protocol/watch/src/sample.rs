@@ -8,9 +8,8 @@ use crate::{
     rules::timers::Timer,
 };
 use protocol::{
-    internal::ServiceStatus,
     service::{Landing, PageFlaw, RoleMember, SiteAnswer},
-    types::{id::Name, time::Timestamp, verdict::Verdict},
+    types::{id::Name, service_status::ServiceStatus, time::Timestamp, verdict::Verdict},
 };
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, net::SocketAddr, time::Duration};
@@ -126,7 +125,7 @@ pub struct WorkSample {
     /// The end of the logs that were just found. It teaches, but proves nothing about the present.
     pub logged_earlier: Logged,
     pub complaints: Vec<Complaint>,
-    /// When the file of [`Watch::rejected_file`](crate::internal::Watch::rejected_file) was last edited.
+    /// When the file of [`Watch::rejected_file`](crate::Watch::rejected_file) was last edited.
     pub edited: Option<Timestamp>,
     /// `None` for a proxy that has not answered.
     pub backends: Option<Vec<DownBackend>>,

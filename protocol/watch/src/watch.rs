@@ -3,11 +3,11 @@
 use crate::{
     deviation::Client,
     deviation::{LOADS_WITHIN, Signal},
+    good_state::LearnedService,
     healing::{self, Stall, Suspect},
     health::Health,
     outage,
     reason_to_ask::ReasonToAsk,
-    released::ReleasedService,
     requests::Tally,
     results::{Check, Results, Times},
     rules::{
@@ -25,14 +25,16 @@ use crate::{
 };
 use protocol::{
     codec,
-    internal::{Cure, EarlierOutages, OutagePart, ServiceStatus},
     service::Titles,
     types::{
+        healing::{Cure, EarlierOutages},
         id::Name,
+        report::OutagePart,
+        service_status::ServiceStatus,
         time::{Now, Timestamp},
     },
 };
-use protocol_changes::{ServiceNow, internal::earlier};
+use protocol_changes::{ServiceNow, earlier};
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -77,7 +79,7 @@ pub struct Watch {
 impl Watch {
     /// `failures` has the last pass and the first failure of each failing check.
     pub fn of_release(
-        services: BTreeMap<String, ReleasedService>,
+        services: BTreeMap<String, LearnedService>,
         failures: BTreeMap<Name, (Timestamp, Timestamp)>,
     ) -> Self {
         let services = services

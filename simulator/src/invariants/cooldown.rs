@@ -125,7 +125,8 @@ impl CoolDown {
 /// Checks that a cooldown is never longer than configured, counted from its log entry. A clock that
 /// was ahead, or a new leader with another clock, must not prolong it.
 fn not_longer_than_configured(world: &dyn Observed, entry: &Entry) -> Result<(), String> {
-    let Record::Held { incident, refusal: Refusal::CoolDown { runbook, until } } = &entry.record
+    let Record::Held { incident, refusal: Refusal::CoolDown { runbook, until }, .. } =
+        &entry.record
     else {
         return Ok(());
     };

@@ -3,9 +3,8 @@
 use crate::invariants::observation::Observed;
 use protocol::{
     agent::Output,
-    internal::LocalStart,
     ledger::incident::{Attempt, Incident},
-    record::{Author, Entry, Position},
+    record::{Author, Entry, Position, local_start::LocalStart},
     types::id::PeerId,
 };
 

@@ -5,8 +5,8 @@ use super::Observed;
 use crate::invariants::invariant::{AgentStep, Invariant};
 use protocol::{
     document::{Selector, spec::OnSpec},
-    internal::LocalStart,
     ledger::incident::Incident,
+    record::local_start::LocalStart,
     types::id::PeerId,
 };
 use std::collections::BTreeSet;

@@ -6,8 +6,8 @@ use crate::invariants::invariant::{AgentStep, Invariant};
 use protocol::{
     agent::{Output, Work},
     document::repair::{Repair, RepairCommand},
-    internal::LocalStart,
     ledger::incident::Fact,
+    record::local_start::LocalStart,
     types::id::{IncidentId, PeerId},
 };
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,8 +3,7 @@
 use super::Observed;
 use crate::invariants::invariant::{AgentStep, Invariant, executions};
 use protocol::{
-    document::{Action, Power},
-    internal::Guard,
+    document::{Action, Power, spec::guard::Guard},
     types::silence::Silence,
 };
 

@@ -9,7 +9,7 @@ use protocol::{
     ledger::{
         Ledger,
         incident::{Incident, Notice},
-        internal::later_failures,
+        overtaken::later_failures,
     },
     record::DeliveryStatus,
 };

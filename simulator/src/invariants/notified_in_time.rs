@@ -12,7 +12,7 @@ use super::{
 use crate::invariants::invariant::{AgentStep, Invariant};
 use protocol::{
     agent::leader::notification_groups::LONGEST_PAUSE,
-    document::{Retry, Runbook, later_formats::TIME_TO_RECOVER, spec::ProbeSpec},
+    document::{Retry, Runbook, marks::TIME_TO_RECOVER, spec::ProbeSpec},
     ledger::{
         incident::{EVIDENCE_MARGIN, Incident},
         replacements::JOINS_WITHIN,

@@ -113,7 +113,6 @@ pub trait Observed: Debug {
         self.is_led() && !self.may_be_divided()
     }
     /// The host that can talk to no other one, if the mesh is calm otherwise. One direction may still work.
-    #[doc(hidden)]
     fn lone_host(&self) -> Option<PeerId> {
         None
     }
@@ -136,7 +135,6 @@ pub trait Observed: Debug {
     /// Returns the broken services, with the verdicts of their checks.
     fn broken(&self) -> &BTreeMap<(PeerId, Name), Verdict>;
     /// Since when an admin has kept the service of a check stopped.
-    #[doc(hidden)]
     fn stopped_since(&self, _service: &(PeerId, Name)) -> Option<Duration> {
         None
     }
@@ -185,6 +183,6 @@ pub fn fingerprint(ledger: &Ledger) -> [u8; 32] {
 }
 
 /// The simulator's own ledger has applied the whole log.
-pub(crate) fn whole(truth: &Ledger) -> protocol::ledger::internal::WholeLedger<'_> {
+pub(crate) fn whole(truth: &Ledger) -> protocol::ledger::whole::WholeLedger<'_> {
     truth.whole().unwrap_or_else(|| unreachable!("the true ledger is not a slice"))
 }

@@ -2,7 +2,7 @@
 
 use super::Observed;
 use crate::invariants::invariant::{AgentStep, Invariant};
-use protocol::{internal::Guard, types::time::Timestamp};
+use protocol::{document::spec::guard::Guard, types::time::Timestamp};
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,

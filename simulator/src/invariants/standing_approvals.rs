@@ -3,9 +3,11 @@
 use super::Observed;
 use crate::invariants::invariant::{AgentStep, Invariant, executions};
 use protocol::{
-    document::{parse::parse, spec::Spec},
-    internal::{RepairKind, StandingApproval},
-    types::{id::PeerId, outcome::Part, time::Timestamp},
+    document::{
+        parse::{parse, standing_approval::StandingApproval},
+        spec::Spec,
+    },
+    types::{healing::RepairKind, id::PeerId, outcome::Part, time::Timestamp},
 };
 
 /// Uses the documents of the scenario, not those in the ledger.

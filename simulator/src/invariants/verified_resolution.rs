@@ -4,9 +4,8 @@ use super::Observed;
 use crate::invariants::invariant::{AgentStep, Invariant};
 use protocol::{
     agent::Output,
-    internal::LocalStart,
     ledger::incident::Incident,
-    record::{Record, Trigger},
+    record::{Record, Trigger, local_start::LocalStart},
     types::{
         id::{IncidentId, Name, PeerId},
         incident_state::IncidentState,

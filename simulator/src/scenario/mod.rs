@@ -177,7 +177,7 @@ pub(crate) enum HostAction {
     /// A change makes this check fail, and its host offers an undo.
     BadChange(Name, BadChange),
     /// The service of a check gets this state, for example because an admin stops it.
-    SetStatus(Name, protocol::internal::ServiceStatus),
+    SetStatus(Name, protocol::types::service_status::ServiceStatus),
     Mend(Name),
     /// Breaks and mends the service of a check in turn, at this interval.
     Flap(Name, Duration),

@@ -9,9 +9,8 @@ use super::{
 };
 use crate::{coverage::CoverageGoal, invariants::AttemptKey, scenario::Moment};
 use protocol::{
-    agent::{Assignment, DeliveryError, Input, Output},
-    internal::{AnyEntry, AnyPendingFact, AnyProposal, Envelope, NewInput, NewOutput},
-    record::attempt_report::AttemptReport,
+    agent::{Assignment, DeliveryError, Input, Output, PendingFact, Proposal},
+    record::{Entry, attempt_report::AttemptReport},
     types::{
         id::{IncidentId, PeerId},
         outcome::Outcome,
@@ -39,9 +38,9 @@ impl World<'_> {
                     let reported = Input::Suspected { peer: *peer, seen: *seen };
                     let to = self.hosts[&to].daemon();
                     if self.network.doubled(&mut self.random) {
-                        self.after(delay * 2, Event::Give(to, Box::new(reported.clone().into())));
+                        self.after(delay * 2, Event::Give(to, Box::new(reported.clone())));
                     }
-                    self.after(delay, Event::Give(to, Box::new(reported.into())));
+                    self.after(delay, Event::Give(to, Box::new(reported)));
                 }
             }
             Output::StepDown { .. } => self.step_down(daemon.peer),
@@ -50,11 +49,9 @@ impl World<'_> {
                 self.ask_witness(daemon, *witness, *peer)
             }
             Output::Propose { proposal, entry } => {
-                self.decide(daemon, proposal.clone().into(), entry.clone().into());
+                self.decide(daemon, proposal.clone(), entry.clone());
             }
-            Output::Forward { forwarding, entry } => {
-                self.forward(daemon, &forwarding.clone().into(), &entry.clone().into())
-            }
+            Output::Forward { forwarding, entry } => self.forward(daemon, forwarding, entry),
             Output::RecordStart { incident, attempt } => {
                 self.record_start(daemon, (*incident, *attempt));
             }
@@ -80,9 +77,17 @@ impl World<'_> {
                 }
             }
             Output::CheckIn(_) => {
-                let answer = Event::Give(daemon, Box::new(Input::CheckedIn(Ok(())).into()));
+                let answer = Event::Give(daemon, Box::new(Input::CheckedIn(Ok(()))));
                 let back = self.random.millis(20, 200);
                 self.after(back, answer);
+            }
+            Output::SaveLocalStarts(starts) => {
+                let takes = self.disk_takes(daemon.peer);
+                let host = self.hosts.get_mut(&daemon.peer).filter(|host| host.can_write());
+                let saved = host.map(|host| host.disk.local_starts.clone_from(starts));
+                let input =
+                    Input::LocalStartsSaved(saved.ok_or_else(|| "no space left".to_owned()));
+                self.after(takes, Event::Give(daemon, Box::new(input)));
             }
             Output::ChangeMembers(change) => self.change_members(daemon, change.clone()),
             Output::Outdated { newest, .. } => {
@@ -91,22 +96,7 @@ impl World<'_> {
         }
     }
 
-    pub(super) fn carry_new(&mut self, daemon: Daemon, output: NewOutput) {
-        match output {
-            NewOutput::Propose { proposal, entry } => self.decide(daemon, proposal, entry),
-            NewOutput::Forward { forwarding, entry } => self.forward(daemon, &forwarding, &entry),
-            NewOutput::SaveLocalStarts(starts) => {
-                let takes = self.disk_takes(daemon.peer);
-                let host = self.hosts.get_mut(&daemon.peer).filter(|host| host.can_write());
-                let saved = host.map(|host| host.disk.local_starts = starts);
-                let input =
-                    NewInput::LocalStartsSaved(saved.ok_or_else(|| "no space left".to_owned()));
-                self.after(takes, Event::Give(daemon, Box::new(Envelope::New(input))));
-            }
-        }
-    }
-
-    fn decide(&mut self, daemon: Daemon, proposal: AnyProposal, entry: AnyEntry) {
+    fn decide(&mut self, daemon: Daemon, proposal: Proposal, entry: Entry) {
         // A busy host proposes late, perhaps only in a later term.
         if self.scenario.chaos.is_some() && self.random.percent(BUSY_PERCENT) {
             let late = self.random.between(Duration::ZERO, BUSY_MAX);
@@ -116,13 +106,13 @@ impl World<'_> {
         }
     }
 
-    pub(super) fn proposed(&mut self, daemon: Daemon, (proposal, entry): (AnyProposal, AnyEntry)) {
+    pub(super) fn proposed(&mut self, daemon: Daemon, (proposal, entry): (Proposal, Entry)) {
         if self.is_up(daemon) {
             self.propose(daemon.peer, entry, Client::Decision(daemon, proposal));
         }
     }
 
-    fn forward(&mut self, daemon: Daemon, forwarding: &AnyPendingFact, entry: &AnyEntry) {
+    fn forward(&mut self, daemon: Daemon, forwarding: &PendingFact, entry: &Entry) {
         let process = &self.hosts[&daemon.peer].process;
         let leader = process.as_ref().and_then(|process| process.raft_status.leader);
         match leader.filter(|leader| self.network.open(daemon.peer, *leader)) {
@@ -146,9 +136,9 @@ impl World<'_> {
             }
             None => {
                 let result = Err("the leader is not reached".to_owned());
-                let input = NewInput::Forwarded { forwarding: forwarding.clone(), result };
+                let input = Input::Forwarded { forwarding: forwarding.clone(), result };
                 let delay = self.random.millis(1, 500);
-                self.after(delay, Event::Give(daemon, Box::new(Envelope::New(input))));
+                self.after(delay, Event::Give(daemon, Box::new(input)));
             }
         }
     }
@@ -167,7 +157,7 @@ impl World<'_> {
             let answer = answer.map_err(|refusal| refusal.to_string());
             let input = Input::Confirmed { voter, incident, attempt, answer };
             let delay = self.network.reliable_delay(&mut self.random);
-            self.after(delay, Event::Give(worker, Box::new(input.into())));
+            self.after(delay, Event::Give(worker, Box::new(input)));
         }
     }
 
@@ -195,7 +185,7 @@ impl World<'_> {
             output: "the start could not be written to disk: no space left".to_owned(),
         };
         let input = Input::Finished { incident: key.0, attempt: key.1, report };
-        self.after(after, Event::Give(daemon, Box::new(input.into())));
+        self.after(after, Event::Give(daemon, Box::new(input)));
     }
 
     pub(super) fn start_on_disk(&mut self, daemon: Daemon, (incident, attempt): AttemptKey) {
@@ -212,7 +202,7 @@ impl World<'_> {
         self.note(daemon.peer, &format!("has {incident}/{attempt} on disk as started"));
         let heard = self.random.between(Duration::from_micros(100), Duration::from_millis(2));
         let input = Input::StartRecorded { incident, attempt };
-        self.after(heard, Event::Give(daemon, Box::new(input.into())));
+        self.after(heard, Event::Give(daemon, Box::new(input)));
         self.moment(Moment::Recorded, daemon.peer);
     }
 
@@ -234,6 +224,6 @@ impl World<'_> {
         };
         let back = self.random.millis(1, 100);
         let input = Input::NoticeSent { incident, notice, result };
-        self.after(back, Event::Give(daemon, Box::new(input.into())));
+        self.after(back, Event::Give(daemon, Box::new(input)));
     }
 }

@@ -7,10 +7,9 @@ use super::{
 };
 use crate::{invariants::AttemptKey, scenario::ScenarioAction};
 use protocol::{
-    agent::Assignment,
-    internal::{AnyEntry, AnyInput, AnyPendingFact, AnyProposal},
+    agent::{Assignment, Input, PendingFact, Proposal},
     ledger::outcome::Outcome,
-    record::ProbeResult,
+    record::{Entry, ProbeResult},
     types::{
         alert::{AlertEvent, AlertId},
         id::{IncidentId, Name, PeerId},
@@ -40,7 +39,7 @@ pub(crate) struct JobPing {
 
 #[derive(Debug)]
 pub(crate) enum Event {
-    Give(Daemon, Box<AnyInput>),
+    Give(Daemon, Box<Input>),
     /// Wakes an agent, unless it has set a new timer since.
     Wake(Daemon, u64),
     /// The start of an attempt is now durable. The agent is notified a little later.
@@ -73,11 +72,11 @@ pub(crate) enum Event {
         from: Option<Daemon>,
         by: PeerId,
         to: PeerId,
-        forwarding: AnyPendingFact,
-        entry: Box<AnyEntry>,
+        forwarding: PendingFact,
+        entry: Box<Entry>,
     },
     /// A delayed proposal of an agent reaches its Raft group.
-    Proposed(Daemon, Box<(AnyProposal, AnyEntry)>),
+    Proposed(Daemon, Box<(Proposal, Entry)>),
     /// Tries to commit the entries that are due.
     Commit,
     /// Sends the next log entry to a replica.

@@ -21,8 +21,10 @@ use protocol::{
         AlertProbe, Check, EvidenceItem, Power,
         spec::{CheckSpec, ProbeSpec},
     },
-    internal::{Envelope, LocalStart, NewInput},
-    record::attempt_report::{AttemptReport, EvidenceSummary},
+    record::{
+        attempt_report::{AttemptReport, EvidenceSummary},
+        local_start::LocalStart,
+    },
     types::{
         id::{IncidentId, Name, PeerId},
         outcome::{Outcome, Part},
@@ -55,7 +57,7 @@ impl World<'_> {
                 own.filter_map(|(_, name)| name.item().map(str::to_owned)).collect(),
             );
             let input = Input::CheckObserved { check: check.name.clone(), observation };
-            self.after(Duration::from_millis(1), Event::Give(daemon, Box::new(input.into())));
+            self.after(Duration::from_millis(1), Event::Give(daemon, Box::new(input)));
         }
         let service = if check.name.is_remote() { check.name.base() } else { check.name.clone() };
         let service = (daemon.peer, service);
@@ -69,10 +71,8 @@ impl World<'_> {
             Verdict::Unknown => "the probe does not work",
         };
         let (check, summary) = (check.name.clone(), summary.to_owned());
-        let input = match details {
-            Some(details) => Envelope::New(NewInput::CheckRan { check, verdict, summary, details }),
-            None => Input::CheckRan { check, verdict, summary }.into(),
-        };
+        let input =
+            Input::CheckRan { check, verdict, summary, details: details.unwrap_or_default() };
         let takes = self.random.millis(2, 30);
         self.after(takes, Event::Give(daemon, Box::new(input)));
     }
@@ -82,8 +82,13 @@ impl World<'_> {
         let host = &self.hosts[&daemon.peer];
         let Some(process) = &host.process else { return };
         let (verdict, summary) = process.agent.context().judge_alerts(probe, host.now(self.time));
-        let input = Input::CheckRan { check: check.name.clone(), verdict, summary };
-        self.after(Duration::from_millis(1), Event::Give(daemon, Box::new(input.into())));
+        let input = Input::CheckRan {
+            check: check.name.clone(),
+            verdict,
+            summary,
+            details: Default::default(),
+        };
+        self.after(Duration::from_millis(1), Event::Give(daemon, Box::new(input)));
     }
 
     pub(super) fn execute(&mut self, daemon: Daemon, order: &WorkOrder) {
@@ -221,7 +226,7 @@ impl World<'_> {
                 };
                 let attempt = if LocalStart::is_local_id(key.0) { 1 } else { key.1 };
                 let input = Input::Finished { incident: key.0, attempt, report };
-                self.after(Duration::from_millis(1), Event::Give(worker, Box::new(input.into())));
+                self.after(Duration::from_millis(1), Event::Give(worker, Box::new(input)));
             }
             Worker::Surgeon(surgery) => self.surgery_ends(surgery, outcome),
         }

@@ -419,17 +419,11 @@ impl World<'_> {
         let at = self.hosts[&peer].wall(self.time);
         for bundle in [own, borrowed] {
             let record = Record::DocumentsApplied { bundle };
-            let entry = Box::new(Entry { at, by: peer, term: self.raft.term, record }.into());
+            let entry = Box::new(Entry { at, by: peer, term: self.raft.term, record });
             let (from, by, forwarding) = (Some(daemon), peer, PendingFact::Leave);
             self.after(
                 Duration::from_millis(1),
-                Event::ForwardArrives {
-                    from,
-                    by,
-                    to: leader,
-                    forwarding: forwarding.into(),
-                    entry,
-                },
+                Event::ForwardArrives { from, by, to: leader, forwarding, entry },
             );
         }
         self.note(peer, "forges documents");

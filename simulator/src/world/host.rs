@@ -3,9 +3,11 @@
 use crate::scenario::{Disk as DiskHealth, Peer};
 use ed25519_dalek::{Signer, SigningKey};
 use protocol::{
-    agent::{Agent, RaftStatus, shared_replica::Verified},
-    internal::AnyInput,
-    ledger::Ledger,
+    agent::{Agent, Input, RaftStatus, shared_replica::Verified},
+    ledger::{
+        Ledger,
+        slice::{Slice, Slicer},
+    },
     record::ProbeResult,
     types::{
         format::Format,
@@ -14,9 +16,6 @@ use protocol::{
         peer_info::{PeerInfo, Run},
         time::{Now, Timestamp},
     },
-};
-use protocol::{
-    ledger::slice::{Slice, Slicer},
     uplink::HealthTable,
 };
 use std::{
@@ -95,7 +94,7 @@ pub(crate) struct Disk {
     /// Whether the data was restored from an old copy, and the log does not know it yet.
     pub(crate) is_restored: bool,
     pub(crate) started: BTreeSet<(IncidentId, u32)>,
-    pub(crate) local_starts: Vec<protocol::internal::LocalStart>,
+    pub(crate) local_starts: Vec<protocol::record::local_start::LocalStart>,
     pub(crate) ledger: Arc<Ledger>,
     /// The previous snapshot. After a power failure, the host has only this one if the latest was
     /// not synced yet.
@@ -114,7 +113,7 @@ pub(crate) struct Process {
     pub(crate) wake: u64,
     pub(crate) wakes_at: Duration,
     /// The inputs that arrived while the agent is paused.
-    pub(crate) inbox: Vec<AnyInput>,
+    pub(crate) inbox: Vec<Input>,
     /// Whether the next log entry is already on its way to the agent.
     pub(crate) feeding: bool,
     /// The last status of the Raft group that the agent got.

@@ -6,7 +6,11 @@
 //! use the cache. The shared ledgers are compared with that of the Raft group, like all others.
 
 use crate::invariants::observation::fingerprint;
-use protocol::{agent::simulation::Applied, internal::AnyEntry, ledger::Ledger, record::Position};
+use protocol::{
+    agent::simulation::Applied,
+    ledger::Ledger,
+    record::{Entry, Position},
+};
 use std::{
     cell::RefCell,
     collections::{BTreeMap, VecDeque},
@@ -38,7 +42,7 @@ impl LedgerCache {
         &mut self,
         before: &Arc<Ledger>,
         position: Position,
-        entry: impl FnOnce() -> Option<AnyEntry>,
+        entry: impl FnOnce() -> Option<Entry>,
     ) -> Option<Rc<Applied>> {
         let index = position.index;
         if let Some(known) = self.kept.get(&index) {
@@ -46,7 +50,7 @@ impl LedgerCache {
             self.taken_over += u64::from(same);
             return same.then(|| Rc::clone(known));
         }
-        let applied = Rc::new(Applied::of_any(Arc::clone(before), position, entry()));
+        let applied = Rc::new(Applied::new(Arc::clone(before), position, entry()));
         self.kept.insert(index, Rc::clone(&applied));
         self.tidy();
         Some(applied)

@@ -3,7 +3,7 @@
 
 use super::{event_queue::Event, host::Daemon, state::World};
 use crate::coverage::CoverageGoal;
-use protocol::{internal, ledger::Ledger, types::id::PeerId};
+use protocol::{agent::Input, ledger::Ledger, types::id::PeerId};
 use std::{sync::Arc, time::Duration};
 
 /// If a replica lacks more entries than this, a voter can send a snapshot.
@@ -80,7 +80,7 @@ impl World<'_> {
             }
             None => {
                 let Some(logged) = self.raft.logged(applied + 1) else { return };
-                let (position, entry) = (logged.position, || self.raft.whole_entry(logged));
+                let (position, entry) = (logged.position, || logged.entry.clone());
                 let large = self.raft.is_large;
                 let stands_on = self.hosts[&daemon.peer].process.as_ref().filter(|_| large);
                 let stands_on = stands_on.map(|process| process.agent.context().shared_ledger());
@@ -96,7 +96,7 @@ impl World<'_> {
                         });
                     }
                     None => {
-                        let input = internal::committed(position, entry());
+                        let input = Input::Committed { position, entry: entry() };
                         self.give(daemon, input);
                     }
                 }

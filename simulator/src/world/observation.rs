@@ -115,7 +115,7 @@ impl Observed for World<'_> {
 
     fn stopped_since(&self, service: &(PeerId, Name)) -> Option<Duration> {
         let (status, since) = self.given_status(service)?;
-        (status == protocol::internal::ServiceStatus::Stopped).then_some(since)
+        (status == protocol::types::service_status::ServiceStatus::Stopped).then_some(since)
     }
 
     fn truth(&self) -> &Ledger {

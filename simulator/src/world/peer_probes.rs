@@ -146,7 +146,7 @@ impl World<'_> {
                     let delay = self.network.reliable_delay(&mut self.random);
                     let testimony =
                         Input::WitnessAnswered { witness: from.peer, peer, seen: Some(seen) };
-                    self.after(delay, Event::Give(asker, Box::new(testimony.into())));
+                    self.after(delay, Event::Give(asker, Box::new(testimony)));
                 }
             }
         }
@@ -159,10 +159,7 @@ impl World<'_> {
             self.after(delay, Event::WitnessAsked { asker, witness, peer });
         } else if self.random.percent(50) {
             let unreachable = Input::WitnessAnswered { witness, peer, seen: None };
-            self.after(
-                Duration::from_millis(700),
-                Event::Give(asker, Box::new(unreachable.into())),
-            );
+            self.after(Duration::from_millis(700), Event::Give(asker, Box::new(unreachable)));
         }
     }
 

@@ -12,7 +12,6 @@ use protocol::{
     agent::{Input, voters::MemberChange},
     codec, explain,
     fault_injection::{self, InjectedBug},
-    internal::{AnyEntry, Envelope, NewInput},
     ledger::{self, outcome::Outcome},
     record::{Entry, Position, Record},
     types::id::{IncidentId, PeerId, RaftId},
@@ -65,7 +64,7 @@ impl World<'_> {
     }
 
     /// Appends an entry for a host that believes it leads.
-    pub(super) fn propose(&mut self, by: PeerId, entry: impl Into<AnyEntry>, answer_to: Client) {
+    pub(super) fn propose(&mut self, by: PeerId, entry: impl Into<Entry>, answer_to: Client) {
         self.append_at(by, What::Entry(Box::new(entry.into())), answer_to);
     }
 
@@ -152,22 +151,18 @@ impl World<'_> {
         };
         // The incident that the entry opens or is about.
         let next = IncidentId(self.raft.committed() + 1);
-        let incident = entry.as_ref().and_then(AnyEntry::incident).unwrap_or(next);
+        let incident = entry.as_ref().and_then(|it| it.record.incident()).unwrap_or(next);
         let known = self.raft.truth.incidents().get(&incident).map_or(0, |it| it.timeline.len());
         let (position, outcome) = self.raft.append(term, entry.clone());
         let mut covered = entry.clone();
-        if let Some(AnyEntry { record: Envelope::Released(Record::PeerStarted { peer }), .. }) =
-            &mut covered
-        {
+        if let Some(Entry { record: Record::PeerStarted { peer }, .. }) = &mut covered {
             self.hosts[&peer.id].start_for_digest(peer);
         }
         self.trace.mix_entry(&codec::encode(&(position, &covered, &outcome)));
         if let Some(entry) = &entry {
-            if let Some(released) = entry.released_part() {
-                self.see_committed(position, &released, &outcome);
-            }
+            self.see_committed(position, entry, &outcome);
             self.tell_news(incident, known);
-            if matches!(entry.released_record(), Some(Record::DocumentsApplied { .. })) {
+            if matches!(entry.record, Record::DocumentsApplied { .. }) {
                 self.surgeons_appear();
             }
         }
@@ -218,15 +213,11 @@ impl World<'_> {
     /// Sends the result to the waiting client, if it can be reached.
     pub(super) fn answer(&mut self, client: &Client, result: Result<(Position, Outcome), String>) {
         let (daemon, input) = match client.clone() {
-            Client::Decision(daemon, proposal) => {
-                (daemon, Envelope::New(NewInput::Proposed { proposal, result }))
-            }
-            Client::Members(daemon) => {
-                (daemon, Input::MembersChanged(result.map(|_committed| ())).into())
-            }
+            Client::Decision(daemon, proposal) => (daemon, Input::Proposed { proposal, result }),
+            Client::Members(daemon) => (daemon, Input::MembersChanged(result.map(|_committed| ()))),
             Client::Fact(daemon, forwarding) => {
                 let result = result.map(|(_position, outcome)| outcome);
-                (daemon, Envelope::New(NewInput::Forwarded { forwarding, result }))
+                (daemon, Input::Forwarded { forwarding, result })
             }
             Client::Surgeon(request) => return self.answer_surgeon(request, result),
             Client::Operator => return,
@@ -239,22 +230,16 @@ impl World<'_> {
     }
 
     /// A forwarded fact arrives at the host that its author considers the leader.
-    pub(super) fn forward_arrives(
-        &mut self,
-        client: Client,
-        by: PeerId,
-        to: PeerId,
-        entry: AnyEntry,
-    ) {
+    pub(super) fn forward_arrives(&mut self, client: Client, by: PeerId, to: PeerId, entry: Entry) {
         if !self.hosts[&to].is_active() {
             return;
         }
-        if let Err(refusal) = ledger::record_limits::may_forward_any(by, &entry) {
+        if let Err(refusal) = ledger::record_limits::may_forward(by, &entry) {
             self.answer(&client, Err(refusal.to_string()));
         } else if self.raft.leader == Some(to) {
             // The leader sets the timestamp, so that no other host's clock affects the log.
             let at = self.hosts[&to].log_now(self.time);
-            self.propose(to, AnyEntry { at, ..entry }, client);
+            self.propose(to, Entry { at, ..entry }, client);
         } else {
             self.answer(&client, Err("not the leader".to_owned()));
         }

@@ -9,8 +9,7 @@
 use super::{agentless_hosts::surgeons::Request, host::Daemon};
 use crate::invariants::{Logged, able_to_attest, observation::fingerprint};
 use protocol::{
-    agent::voters::MemberChange,
-    internal::{AnyEntry, AnyPendingFact, AnyProposal, Envelope},
+    agent::{PendingFact, Proposal, voters::MemberChange},
     ledger::{
         Ledger,
         outcome::{Effect, Outcome},
@@ -35,8 +34,6 @@ pub(crate) struct Raft {
     /// Whether the mesh is so large that replicas share ledgers.
     pub(crate) is_large: bool,
     pub(crate) log: Vec<Logged>,
-    /// By index: the entries of which `log` has only the released part.
-    pub(crate) new_entries: BTreeMap<u64, AnyEntry>,
     pub(crate) truth: Ledger,
     pub(crate) term: u64,
     pub(crate) leader: Option<PeerId>,
@@ -88,15 +85,15 @@ pub(super) struct Pending {
 
 #[derive(Debug)]
 pub(super) enum What {
-    Entry(Box<AnyEntry>),
+    Entry(Box<Entry>),
     Members(MemberChange),
 }
 
 #[derive(Debug, Clone)]
 pub(crate) enum Client {
-    Decision(Daemon, AnyProposal),
+    Decision(Daemon, Proposal),
     /// An agent that forwarded a fact.
-    Fact(Daemon, AnyPendingFact),
+    Fact(Daemon, PendingFact),
     /// The leader's agent, which changes the members.
     Members(Daemon),
     /// An agent that sent a request for a surgeon.
@@ -117,7 +114,6 @@ impl Raft {
         let mut raft = Self {
             is_large,
             log: Vec::new(),
-            new_entries: BTreeMap::new(),
             truth: Ledger::default(),
             term: 1,
             leader: None,
@@ -138,7 +134,7 @@ impl Raft {
             assert!(outcome.is_ok(), "the ledger cannot reject a blank entry");
         }
         for entry in entries {
-            let (_, outcome) = raft.write(1, Some(entry.into()));
+            let (_, outcome) = raft.write(1, Some(entry));
             assert!(
                 outcome.is_ok(),
                 "the ledger must accept the first entries of a scenario: {outcome:?}"
@@ -159,12 +155,6 @@ impl Raft {
         self.log.get(usize::try_from(index.checked_sub(1)?).ok()?)
     }
 
-    /// The entry as replicas get it.
-    pub(crate) fn whole_entry(&self, logged: &Logged) -> Option<AnyEntry> {
-        let new = self.new_entries.get(&logged.position.index).cloned();
-        new.or_else(|| logged.entry.clone().map(Into::into))
-    }
-
     /// Hashes the current ledger, if this has not been done yet.
     pub(super) fn take_last_fingerprint(&mut self) {
         if let Some(last) = self.log.last_mut() {
@@ -180,7 +170,7 @@ impl Raft {
         }
     }
 
-    pub(super) fn append(&mut self, term: u64, entry: Option<AnyEntry>) -> (Position, Outcome) {
+    pub(super) fn append(&mut self, term: u64, entry: Option<Entry>) -> (Position, Outcome) {
         let (position, outcome) = self.write(term, entry);
         if !self.is_large || position.index.is_multiple_of(FINGERPRINT_EVERY) {
             self.take_last_fingerprint();
@@ -188,23 +178,19 @@ impl Raft {
         (position, outcome)
     }
 
-    fn write(&mut self, term: u64, entry: Option<AnyEntry>) -> (Position, Outcome) {
+    fn write(&mut self, term: u64, entry: Option<Entry>) -> (Position, Outcome) {
         let position = Position { index: self.committed() + 1, term };
-        let released = entry.as_ref().and_then(AnyEntry::released_part);
-        if let Some(able) = released.as_ref().and_then(|entry| able_to_attest(&self.truth, entry)) {
+        if let Some(able) = entry.as_ref().and_then(|entry| able_to_attest(&self.truth, entry)) {
             self.able.insert(IncidentId(position.index), able);
         }
         let outcome = match &entry {
-            Some(entry) => self.truth.apply_any(position, entry),
+            Some(entry) => self.truth.apply(position, entry),
             None => {
                 self.truth.skip(position);
                 Ok(Effect::Done)
             }
         };
-        if let Some(Envelope::New(entry)) = entry.map(AnyEntry::narrow) {
-            self.new_entries.insert(position.index, entry);
-        }
-        self.log.push(Logged { position, entry: released, ledger: None });
+        self.log.push(Logged { position, entry, ledger: None });
         (position, outcome)
     }
 

@@ -2,14 +2,15 @@
 
 use super::state::World;
 use crate::{invariants::AttemptKey, scenario::BadChange};
-use protocol::types::{
-    id::{IncidentId, Name, PeerId},
-    internal::{report::CheckDetails, service_status::ServiceStatus},
-    verdict::Verdict,
-};
 use protocol::{
-    internal::EditId,
     record::operator_command::{Action, with_change},
+    types::{
+        id::{IncidentId, Name, PeerId},
+        report::CheckDetails,
+        service_status::ServiceStatus,
+        shared_change::EditId,
+        verdict::Verdict,
+    },
 };
 use std::{collections::BTreeMap, time::Duration};
 

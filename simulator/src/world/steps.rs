@@ -8,7 +8,6 @@ use crate::invariants::{
 };
 use protocol::{
     agent::{Agent, Input, Output},
-    internal::AnyInput,
     types::time::Now,
 };
 use std::time::Duration;
@@ -18,8 +17,7 @@ const NAP_MIN: Duration = Duration::from_millis(1);
 
 impl World<'_> {
     /// Gives an input to an agent. If the agent is paused, it gets the input when it resumes.
-    pub(super) fn give(&mut self, daemon: Daemon, input: impl Into<AnyInput>) {
-        let input = input.into();
+    pub(super) fn give(&mut self, daemon: Daemon, input: Input) {
         if !self.is_up(daemon) || self.violation.is_some() {
             return;
         }
@@ -31,7 +29,7 @@ impl World<'_> {
             return;
         }
         let text = self.trace.text_of(&input);
-        self.step(daemon, &text, |agent, now| agent.handle_any(now, input));
+        self.step(daemon, &text, |agent, now| agent.handle(now, input));
     }
 
     /// Runs one step of an agent that is not paused.
@@ -49,15 +47,11 @@ impl World<'_> {
         let Some(process) = &mut host.process else { return };
         let before = process.agent.ledger().position();
         let outputs = act(&mut process.agent, now);
-        let new_outputs = process.agent.take_new_outputs();
         let after = process.agent.ledger().position();
         self.steps += 1;
         let name = self.hosts[&daemon.peer].info.name.as_str();
         self.trace.note(self.time, name, format_args!("<- {text}"));
         for output in &outputs {
-            self.trace.note(self.time, name, format_args!("-> {output:?}"));
-        }
-        for output in &new_outputs {
             self.trace.note(self.time, name, format_args!("-> {output:?}"));
         }
         self.set_alarm(daemon);
@@ -69,9 +63,6 @@ impl World<'_> {
         }
         for output in &outputs {
             self.carry(daemon, output);
-        }
-        for output in new_outputs {
-            self.carry_new(daemon, output);
         }
         let applied = after.index != before.index;
         let agent_step = AgentStep { peer: daemon.peer, outputs: &outputs, applied };

@@ -75,7 +75,6 @@ impl Mesh {
     }
 
     /// Gives the hosts their names as labels, as the mesh would for these documents.
-    #[doc(hidden)]
     pub fn add_name_labels(&mut self, catalog: &crate::catalog::Catalog) {
         if !catalog.selects_by_name() {
             return;

@@ -56,7 +56,12 @@ impl VirtualEffects {
             Verdict::Pass => "it answers",
             Verdict::Warn | Verdict::Fail | Verdict::Unknown => "it does not answer",
         };
-        Input::CheckRan { check: check.name, verdict, summary: summary.to_owned() }
+        Input::CheckRan {
+            check: check.name,
+            verdict,
+            summary: summary.to_owned(),
+            details: Default::default(),
+        }
     }
 
     async fn execute(
@@ -149,6 +154,7 @@ impl EffectRunner for VirtualEffects {
             | Output::Forward { .. }
             | Output::RecordStart { .. }
             | Output::Confirm { .. }
+            | Output::SaveLocalStarts(_)
             | Output::Outdated { .. }
             | Output::ChangeMembers(_) => None,
         }

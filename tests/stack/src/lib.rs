@@ -18,13 +18,3 @@ pub mod observer;
 pub mod run;
 pub mod socket;
 pub mod trouble;
-
-#[deprecated = "use `observer`"]
-pub mod eye {
-    pub use crate::observer::{Observer as Eye, *};
-}
-
-#[deprecated = "use `effects`"]
-pub mod hands {
-    pub use crate::effects::{VirtualEffects as VirtualHands, *};
-}

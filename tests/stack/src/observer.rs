@@ -167,6 +167,8 @@ impl Observer {
             Input::Standing(raft_status) => self.stands(peer, raft_status),
             Input::Tick
             | Input::CheckRan { .. }
+            | Input::ChecksDue(_)
+            | Input::LocalStartsSaved(_)
             | Input::CheckObserved { .. }
             | Input::ServiceEnded { .. }
             | Input::ReportReceived(_)

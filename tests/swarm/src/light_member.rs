@@ -4,10 +4,7 @@ use crate::simulated_host::SimulatedHost;
 use anyhow::Result;
 use async_trait::async_trait;
 use node_agent::{clock::Clock, shared_agent::SharedAgent};
-use node_api::{
-    internal,
-    peer_messages::{Lookup, PeerRequest, PeerResponse},
-};
+use node_api::peer_messages::{Lookup, PeerRequest, PeerResponse};
 use node_daemon::EffectRunner;
 use node_net::{
     Book, Contact, Contacts, FrameSink, Handler, JoinBinding, Net, NetConfig, Probed, StreamKind,
@@ -21,9 +18,8 @@ use node_uplinks::{
 use protocol::{
     agent::{Agent, AgentConfig, Input, Output, TICK, failure_detector::self_health},
     codec,
-    internal::{AnyEntry, Envelope, NewInput, NewOutput},
     ledger::outcome::Outcome,
-    record::{ProbeResult, trust_document::TrustChain},
+    record::{Entry, ProbeResult, trust_document::TrustChain},
     types::{
         health_report::SignedReport,
         id::{Name, PeerId, RaftId},
@@ -164,10 +160,6 @@ async fn decide(member: Arc<Member>, mut queue: mpsc::Receiver<Input>) {
         } else {
             agent.handle_one_of_many(now, input)
         };
-        for output in agent.take_new_outputs() {
-            let member = Arc::clone(&member);
-            tokio::spawn(async move { member.carry_out_new(output).await });
-        }
         for output in outputs {
             let member = Arc::clone(&member);
             tokio::spawn(async move {
@@ -197,8 +189,8 @@ async fn decide(member: Arc<Member>, mut queue: mpsc::Receiver<Input>) {
 
 impl Member {
     /// `None` without an uplink.
-    async fn forward(&self, entry: AnyEntry) -> Option<Result<Outcome, String>> {
-        let (uplink, request) = (self.uplink.wait(), codec::encode(&internal::propose(entry)));
+    async fn forward(&self, entry: Entry) -> Option<Result<Outcome, String>> {
+        let (uplink, request) = (self.uplink.wait(), codec::encode(&PeerRequest::Propose(entry)));
         let voter = uplink.voter()?;
         let answer = uplink.net.request(voter, StreamKind::Forward, &request, RELAYED_WITHIN).await;
         if let Ok(Ok(PeerResponse::Proposed(_, outcome))) = answer.map(|it| codec::decode(&it)) {
@@ -206,21 +198,6 @@ impl Member {
         }
         sleep(RELAYED_WITHIN / 10).await;
         Some(Err("no answer".to_owned()))
-    }
-
-    async fn carry_out_new(&self, output: NewOutput) {
-        match output {
-            NewOutput::Forward { forwarding, entry } => {
-                let Some(result) = self.forward(entry).await else { return };
-                let input = NewInput::Forwarded { forwarding, result };
-                self.uplink.wait().agent.send_any(Envelope::New(input)).await;
-            }
-            NewOutput::SaveLocalStarts(_) => {
-                let input = NewInput::LocalStartsSaved(Err("it has no disk".to_owned()));
-                self.uplink.wait().agent.send_any(Envelope::New(input)).await;
-            }
-            NewOutput::Propose { .. } => unreachable!("a light member never leads"),
-        }
     }
 
     async fn carry_out(&self, output: Output) -> Option<Input> {
@@ -231,8 +208,10 @@ impl Member {
             let signature = self.key.sign(&report.signed_bytes()).to_vec();
             uplink.report.send_replace(Some(SignedReport { report, signature }));
             None
+        } else if let Output::SaveLocalStarts(_) = output {
+            Some(Input::LocalStartsSaved(Err("it has no disk".to_owned())))
         } else if let Output::Forward { forwarding, entry } = output {
-            Some(Input::Forwarded { forwarding, result: self.forward(entry.into()).await? })
+            Some(Input::Forwarded { forwarding, result: self.forward(entry).await? })
         } else if let Output::Confirm { voter, assignment } = output {
             let (incident, attempt) = (assignment.incident, assignment.attempt);
             let answer = uplink.ask(voter, &PeerRequest::Confirm(assignment)).await;

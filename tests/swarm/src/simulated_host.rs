@@ -44,6 +44,7 @@ impl EffectRunner for SimulatedHost {
                 && Path::new(&format!("{}.broken", self.0)).exists();
             let verdict = if fails { Verdict::Fail } else { Verdict::Pass };
             return Some(Input::CheckRan {
+                details: Default::default(),
                 check: check.name,
                 verdict,
                 summary: "HTTP OK: 200 in 0.004 s".to_owned(),

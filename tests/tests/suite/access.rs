@@ -7,32 +7,32 @@ use node_api::{
     Exit, Query, Request,
     access::{Call, Interface, Listed, Who, table},
     host_requests::HostRequest,
-    internal::{AnyRequest, NewRequest},
+    peer_messages::PeerRequest,
     remote::RemoteClient,
     views::MeshView,
 };
 use node_net::StreamKind;
 use node_setup::{connection::Connection, operator_key::OperatorKey};
-use protocol::record::check_request::{CheckRequest, SignedCheckRequest};
-use protocol::record::pause::{Pause, PauseSource};
 use protocol::{
+    agent::local_pause::holders::PauseChange,
     codec,
     document::bundle::Bundle,
     history::Period,
-    internal::{LogRequest, PauseChange, SignedLogRequest},
     record::{
+        check_request::{CheckRequest, SignedCheckRequest},
         evidence_request::EvidenceRequest,
+        log_request::{LogRequest, SignedLogRequest},
         operator_command::{Action, Order},
+        pause::{Pause, PauseSource},
         proposal::Proposal,
     },
     types::operators::Role,
 };
-use std::sync::Arc;
-use std::{fs, os::unix::fs::PermissionsExt, time::Duration};
+use std::{fs, os::unix::fs::PermissionsExt, sync::Arc, time::Duration};
 use tests::{
     Host, Mesh, Stranger,
     local_user::{NOBODY, require_root, run_as},
-    sample::{sample, variant},
+    sample::{plain_variant, sample, variant},
     stranger::{Ask, JOIN, MEMBER, Papers, framed, self_made, stolen},
     until,
 };
@@ -346,20 +346,20 @@ fn agent_accepts_only_the_hosts_in_the_table() -> Result<()> {
         let (kind, message) = match StreamKind::ALL.into_iter().find(|kind| kind.call() == *call) {
             Some(kind) => (kind, vec![1; 8]),
             None => {
-                let new = [
-                    NewRequest::Connect(Default::default()),
-                    NewRequest::Survey(Default::default()),
-                    NewRequest::Deliver(Default::default()),
-                    NewRequest::Diagnose(Default::default()),
-                    NewRequest::Inviting(Default::default()),
-                    NewRequest::Compare(Default::default()),
-                    NewRequest::TakeTurn(Default::default()),
-                    NewRequest::Describe(Default::default()),
-                    NewRequest::ReadLog(Default::default()),
-                    NewRequest::Socket(Default::default()),
+                let escaped = [
+                    PeerRequest::Connect(Default::default()),
+                    PeerRequest::Survey(Default::default()),
+                    PeerRequest::Deliver(Default::default()),
+                    PeerRequest::Diagnose(Default::default()),
+                    PeerRequest::Inviting(Default::default()),
+                    PeerRequest::Compare(Default::default()),
+                    PeerRequest::TakeTurn(Default::default()),
+                    PeerRequest::Describe(Default::default()),
+                    PeerRequest::ReadLog(Default::default()),
+                    PeerRequest::Socket(Default::default()),
                 ];
-                let new = new.into_iter().map(AnyRequest::New).find(|one| one.call() == *call);
-                let request = new.or_else(|| variant::<Ask>(call.name).ok().map(AnyRequest::from));
+                let escaped = escaped.into_iter().find(|one| one.call() == *call);
+                let request = escaped.or_else(|| plain_variant::<Ask>(call.name).ok());
                 (StreamKind::Forward, codec::encode(&request.context(call.name)?))
             }
         };

@@ -193,7 +193,7 @@ pub(crate) fn assigned(incident: IncidentId, worker: PeerId) -> Result<Record> {
     let start_by = now()?.plus(Duration::from_secs(60));
     let until = start_by.plus(Duration::from_secs(100));
     let (attempt, step, part) = (1, 0, Part::Act);
-    Ok(Record::Assigned { incident, attempt, step, part, worker, start_by, until })
+    Ok(Record::Assigned { incident, attempt, step, part, worker, start_by, until, claim: None })
 }
 
 #[test]

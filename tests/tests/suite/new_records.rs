@@ -1,14 +1,11 @@
-//! A record that release 0.2.0 lacks travels through the leader to the voters and the members.
+//! An escaped record travels through the leader to the voters and the members.
 
 use anyhow::{Context, Result, ensure};
+use node_api::peer_messages::PeerRequest;
 use node_disk::durable_file::unseal;
 use protocol::{
-    internal::{AnyEntry, Envelope},
     ledger::Ledger,
-    record::{
-        Record,
-        internal::{NewRecord, RecordFields},
-    },
+    record::{Entry, Record},
     types::format::Format,
 };
 use tests::{
@@ -19,7 +16,7 @@ use tests::{
 };
 
 #[test]
-fn new_record_reaches_the_ledgers_of_a_voter_and_a_member() -> Result<()> {
+fn voter_and_member_read_past_an_escaped_record() -> Result<()> {
     let mut mesh = Mesh::sized(1)?;
     let (member, sender) = (mesh.add_member()?, mesh.add_member()?);
     until("the mesh has the newest format", || {
@@ -29,11 +26,11 @@ fn new_record_reaches_the_ledgers_of_a_voter_and_a_member() -> Result<()> {
 
     let papers = stolen(&mesh[sender].data)?;
     let peer = papers.key.peer();
-    let reboot = Record::HostRebooted { peer, boot_id: "new".to_owned() };
-    let record = Envelope::New(NewRecord::Extended(reboot.into(), RecordFields::default()));
-    let request = node_api::internal::propose(AnyEntry { at: now()?, by: peer, term: 1, record });
-    let reply = Stranger::call(mesh[0].address, MEMBER, papers)?.ask_any(&request)?;
-    ensure!(matches!(reply, Reply::Proposed(Some(_), Ok(_))), "{reply:?}");
+    let record = Record::StartedLocally(Box::default());
+    let request = PeerRequest::Propose(Entry { at: now()?, by: peer, term: 1, record });
+    let reply = Stranger::call(mesh[0].address, MEMBER, papers)?.ask(&request)?;
+    // The ledger refuses a start without a check, but the log has it.
+    let Reply::Proposed(Some(position), _) = reply else { anyhow::bail!("{reply:?}") };
 
     mesh.apply("[[check]]\nname = 'later'\ncommand = 'true'\n")?;
     for host in [member, 0] {
@@ -41,8 +38,7 @@ fn new_record_reaches_the_ledgers_of_a_voter_and_a_member() -> Result<()> {
         mesh.hosts[host].stop()?;
         let saved = std::fs::read(mesh[host].data.join("replica"))?;
         let ledger: Ledger = unseal(&saved).context("reading the ledger")?;
-        let known = ledger.roster().member(peer).context("the sender is a member")?;
-        assert_eq!(known.boot_id.as_deref(), Some("new"));
+        ensure!(ledger.position() > position);
     }
     Ok(())
 }

@@ -12,7 +12,6 @@ use super::rule::{
 };
 use crate::{
     host_requests::HostRequest,
-    internal::{AnyRequest, NewRequest},
     peer_messages::PeerRequest,
     requests::{Query, Request},
 };
@@ -26,13 +25,11 @@ use protocol::{
 macro_rules! calls {
     (
         [$($interface:ident: $request:ident $(or $inner:ident)? { $($who:expr => $($variant:ident)+,)+ })+]
-        NewPeer { $($caller:expr => $($new:ident)+,)+ }
         Remote { $($role:expr => $($remote:ident)+,)+ }
         Http { $($client:expr => $($route:literal)+,)+ }
     ) => {
         pub static CALLS: &[Call] = &[
             $($($(Call { interface: Interface::$interface, name: stringify!($variant), who: $who },)+)+)+
-            $($(Call { interface: Interface::Peer, name: stringify!($new), who: $caller },)+)+
             $($(Call { interface: Interface::Remote, name: stringify!($remote), who: $role },)+)+
             $($(Call { interface: Interface::Http, name: $route, who: $client },)+)+
         ];
@@ -48,27 +45,6 @@ macro_rules! calls {
             }
         })+
     };
-}
-
-impl Listed for AnyRequest {
-    fn call(&self) -> Call {
-        let (name, who) = match self {
-            Self::Released(request) => return request.call(),
-            Self::New(NewRequest::Propose(_)) => ("Propose", Member),
-            Self::New(NewRequest::ProposeFor(..)) => ("ProposeFor", Voter),
-            Self::New(NewRequest::Connect(_)) => ("Connect", Member),
-            Self::New(NewRequest::Survey(_)) => ("Survey", Member),
-            Self::New(NewRequest::Deliver(_)) => ("Deliver", Voter),
-            Self::New(NewRequest::Diagnose(_)) => ("Diagnose", Member),
-            Self::New(NewRequest::Inviting(_)) => ("Inviting", Member),
-            Self::New(NewRequest::Compare(_)) => ("Compare", Member),
-            Self::New(NewRequest::TakeTurn(_)) => ("TakeTurn", Member),
-            Self::New(NewRequest::Describe(_)) => ("Describe", Member),
-            Self::New(NewRequest::ReadLog(_)) => ("ReadLog", Member),
-            Self::New(NewRequest::Socket(_)) => ("Socket", Member),
-        };
-        Call { interface: Interface::Peer, name, who }
-    }
 }
 
 calls! {
@@ -107,14 +83,11 @@ calls! {
             Member => Propose Hear Probe Join KeepEvidence Evidence Suspect Time ReadIndex Troubles Trust
                 Confirm NewestStart AuditCheckpoint AuditActions AuditRejections Epoch Clocks
                 Upgrade BinaryPart MissingSecrets Inventory RunCheck StepOutput History
-                OrderedEvidence Invitation Uplink AllUplinks ProbeFar LookUp,
-            Voter => Cause KeepDrill OwnUplinks ProposeFor ExpectEntry,
+                OrderedEvidence Invitation Uplink AllUplinks ProbeFar LookUp Connect Survey Diagnose
+                Inviting Compare TakeTurn Describe ReadLog Socket,
+            Voter => Cause KeepDrill OwnUplinks ProposeFor ExpectEntry Deliver,
         }
     ]
-    NewPeer {
-        Member => Connect Survey Diagnose Inviting Compare TakeTurn Describe ReadLog Socket,
-        Voter => Deliver,
-    }
     Remote {
         Operator(Viewer) => Status Peers Peer Incidents Incident Explain WhyNot Documents Document
             History Mesh RevisionsInUse Proposals Preview Difference Rollback Checks Runbooks Plan

@@ -14,7 +14,6 @@ use serde_json::Value;
 use std::net::IpAddr;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct AgentlessRow {
     pub id: PeerId,
     pub name: String,

@@ -25,7 +25,6 @@ pub struct AuditView {
 
 /// A [`Change`] with its number in the audit log.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ActionRow {
     pub entry: u64,
     pub at: Timestamp,

@@ -2,14 +2,12 @@
 
 use node_host::changes::Diagnosis;
 use protocol::{
-    internal::EditId,
-    ledger::{Ledger, incident::Incident, internal::SharedUndo},
-    types::{id::IncidentId, time::Timestamp},
+    ledger::{Ledger, incident::Incident, shared_undos::rules::SharedUndo},
+    types::{id::IncidentId, shared_change::EditId, time::Timestamp},
 };
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct CauseView {
     pub text: String,
     /// While the incident asks for an undo, only those that it would take back.
@@ -18,12 +16,10 @@ pub struct CauseView {
     pub change: Option<String>,
     /// The approval that undoes this change on all hosts that ask about it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[doc(hidden)]
     pub shared: Option<SharedUndoView>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct SharedUndoView {
     pub incident: IncidentId,
     pub change: String,
@@ -33,7 +29,6 @@ pub struct SharedUndoView {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct DifferenceView {
     pub title: String,
     /// Each begins with `-` or `+`.
@@ -56,7 +51,6 @@ impl CauseView {
         Some(Self { text, differences, change, shared: None })
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub fn with_other_hosts(
         self,

@@ -15,8 +15,6 @@ use protocol::{
 };
 use serde::{Deserialize, Serialize};
 
-pub use crate::released::checks::{has_history, hosts_of};
-
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct CheckHistoryView {
     pub schema: u32,
@@ -81,7 +79,6 @@ impl Availability {
 }
 
 /// Whether hosts run this check. Otherwise, its incidents are its only history.
-#[doc(hidden)]
 pub const fn is_recorded(check: &CheckSpec) -> bool {
     !matches!(check.probe, ProbeSpec::Aggregate(_) | ProbeSpec::Job(_) | ProbeSpec::Alert(_))
 }
@@ -96,7 +93,6 @@ pub fn verdict_of(agent: &Agent, peer: PeerId, check: &Name) -> Option<Verdict> 
 }
 
 /// The hosts that run a check, by name. Those on which it doesn't pass come first.
-#[doc(hidden)]
 pub fn hosts_running<'a>(agent: &'a Agent, check: &'a CheckSpec) -> Vec<(PeerId, &'a Member)> {
     let is_shared = check.from.is_some() || check.is_unbound();
     let hosts = agent.ledger().roster().selected(&check.selector).filter(|_| is_recorded(check));

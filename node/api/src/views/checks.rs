@@ -23,10 +23,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-pub use crate::released::checks::trial;
-
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct CheckRow {
     #[schemars(with = "String")]
     pub name: Name,
@@ -51,7 +48,6 @@ impl Row for CheckRow {
 
 /// One run of a check.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct TrialView {
     pub schema: u32,
     pub check: Name,
@@ -73,7 +69,6 @@ pub struct TrialView {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct MetricRow {
     pub label: String,
     pub value: Option<f64>,
@@ -89,7 +84,6 @@ pub struct MetricRow {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ExpectedView {
     #[serde(flatten)]
     pub now: Expected,
@@ -124,7 +118,6 @@ pub fn checks(agent: &Agent) -> Value {
 
 /// One run of a check, with all details that help to write it. `expected` contains the models of
 /// its metrics and the values that they predict.
-#[doc(hidden)]
 pub fn of_run(
     check: &CheckSpec,
     host: &str,

@@ -38,7 +38,11 @@ pub fn add_surveys(answer: &mut Value, surveys: &[(Name, Survey)]) {
     let unwatched = all().flat_map(|(host, survey)| UnwatchedRow::all(host, survey));
     let coverage = all().flat_map(|(host, survey)| CoverageRow::all(host, survey));
     let risks = all().flat_map(|(host, survey)| {
-        survey.risks.iter().take(protocol::internal::RISKS_MAX).map(move |it| RiskRow::of(host, it))
+        survey
+            .risks
+            .iter()
+            .take(protocol::types::risk::RISKS_MAX)
+            .map(move |it| RiskRow::of(host, it))
     });
     answer["risks"] = json!(Vec::from_iter(risks));
     answer["unwatched"] = json!(Vec::from_iter(unwatched));

@@ -7,19 +7,17 @@ use protocol::{
     ledger::Ledger,
     types::{
         id::{Labels, Name, PeerId},
-        internal::since,
         member::Member,
+        since,
     },
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// Standing recipes cover all hosts, so a larger mesh needs only a sample.
-#[doc(hidden)]
 pub const SAMPLE_MAX: usize = 1_024;
 
 /// The hosts to ask.
-#[doc(hidden)]
 pub fn sample(ledger: &Ledger) -> Vec<(PeerId, &Member)> {
     let most = if ledger.format() >= since::LARGE_MESHES { SAMPLE_MAX } else { usize::MAX };
     let (running, others): (Vec<_>, Vec<_>) =
@@ -68,7 +66,6 @@ pub struct FoundService {
 
 /// Something on a host that no check sees.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct UnwatchedRow {
     pub host: String,
     pub what: String,

@@ -37,7 +37,6 @@ pub struct RollbackView {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct DifferenceView {
     pub schema: u32,
     pub from: u64,
@@ -46,7 +45,6 @@ pub struct DifferenceView {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct DiffRow {
     /// `added`, `changed` or `removed`.
     pub change: String,

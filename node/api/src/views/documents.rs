@@ -20,8 +20,7 @@ use protocol::{
     ledger::{
         Ledger,
         change_impact::{ChangeImpact, touched},
-        documents::Revision,
-        internal::Draft,
+        documents::{Revision, specs::Draft},
     },
     types::{document_key::DocumentKey, time::Timestamp},
 };
@@ -31,7 +30,6 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct DocumentRow {
     pub kind: String,
     pub name: String,
@@ -44,7 +42,6 @@ impl Row for DocumentRow {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct DocumentView {
     pub schema: u32,
     #[serde(flatten)]
@@ -56,7 +53,6 @@ pub struct DocumentView {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct RevisionRow {
     pub revision: u64,
     pub at: Timestamp,
@@ -76,7 +72,6 @@ impl Row for RevisionRow {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct RevisionChange {
     pub change: String,
     pub document: String,
@@ -198,7 +193,6 @@ impl PreviewView {
     }
 
     /// Also says what these services gain or lose.
-    #[doc(hidden)]
     pub fn with_services(
         ledger: &Ledger,
         zones: &TimeZones,

@@ -13,9 +13,11 @@ use super::{
 };
 use protocol::{
     agent::Agent,
-    internal::ARCHITECTURE,
-    ledger::internal::ignored_in,
-    types::time::{Now, Timestamp},
+    ledger::ignored::ignored_in,
+    types::{
+        report::ARCHITECTURE,
+        time::{Now, Timestamp},
+    },
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -54,7 +56,6 @@ pub struct FullStatus {
     /// The gaps in the coverage of the local host. Only `hearten status` looks for this.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(skip)]
-    #[doc(hidden)]
     pub unwatched: Vec<UnwatchedRow>,
     /// Whether a member of a large mesh has answered from its slice, because no voter has.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -77,23 +78,19 @@ pub struct FullStatus {
     /// Warnings if only one host has a vote, or the operator's key.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(skip)]
-    #[doc(hidden)]
     pub single_points: Vec<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(skip)]
-    #[doc(hidden)]
     pub holds: Vec<HoldRow>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(skip)]
     standing_approvals: Vec<StandingApprovalRow>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(skip)]
-    #[doc(hidden)]
     pub risks: Vec<RiskRow>,
     /// The hosts of each kind of processor, if there are several kinds.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(skip)]
-    #[doc(hidden)]
     pub architectures: BTreeMap<String, Vec<String>>,
     /// Each as its name and its state.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -174,12 +171,10 @@ impl FullStatus {
         }
     }
 
-    #[doc(hidden)]
     pub fn services(&self) -> &[ServiceRow] {
         &self.services
     }
 
-    #[doc(hidden)]
     pub fn outdated_incidents_note(&self) -> Option<String> {
         let warning = old_recipes::incident_warning(&self.outdated_incidents)?;
         Some(format!("DANGER: {warning}; end them with `{}`", old_recipes::INCIDENT_REMEDY))
@@ -191,7 +186,6 @@ impl FullStatus {
     }
 
     /// The notes below a table of the services.
-    #[doc(hidden)]
     pub fn notes_without_services(&self) -> Vec<String> {
         self.notes_with(&[])
     }

@@ -1,7 +1,7 @@
 //! The versions of packages that hosts leave out.
 
 use protocol::{
-    ledger::internal::PackageHold,
+    ledger::package_holds::PackageHold,
     types::{id::IncidentId, time::Timestamp},
 };
 use serde::{Deserialize, Serialize};

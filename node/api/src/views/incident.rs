@@ -49,7 +49,6 @@ pub struct StepOutputView {
 
 /// The same data as in a list, plus the output of the attempts, the timeline and so on.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct IncidentView {
     pub schema: u32,
     #[serde(flatten)]
@@ -61,7 +60,6 @@ pub struct IncidentView {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct EvidenceView {
     /// SHA-256 of the compressed bundle.
     pub hash: String,
@@ -72,7 +70,6 @@ pub struct EvidenceView {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct NotificationRow {
     pub number: u32,
     pub notifier: Name,
@@ -84,7 +81,6 @@ pub struct NotificationRow {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct TimelineRow {
     pub at: Timestamp,
     pub event: String,
@@ -93,7 +89,6 @@ pub struct TimelineRow {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ExplanationView {
     pub schema: u32,
     pub id: IncidentId,
@@ -102,19 +97,16 @@ pub struct ExplanationView {
     pub until: Option<Timestamp>,
     pub failed_notification: Option<String>,
     /// The findings of the affected host. Only a running agent adds it.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<super::cause::CauseView>,
     #[serde(rename = "story")]
     pub sentences: Vec<Sentence>,
     /// The shorter story that people get for the incident of a recipe.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub account: Vec<Sentence>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Sentence {
     /// A sentence without a time is about the present.
     pub at: Option<Timestamp>,
@@ -122,7 +114,6 @@ pub struct Sentence {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct WhyNotView {
     pub schema: u32,
     pub check: Name,
@@ -210,7 +201,7 @@ pub(crate) fn explain(agent: &Agent, now: Now, incident: &Incident) -> Value {
         Vec::from_iter(all.into_iter().map(|it| Sentence { at: it.at, text: it.text }).chain(now))
     };
     let sentences = shown(explain::narrative(ledger, incident, leader, at));
-    let account = shown(protocol::internal::account(agent.context(), incident, at));
+    let account = shown(explain::account::account(agent.context(), incident, at));
     json!(ExplanationView {
         schema: SCHEMA,
         id: incident.id,

@@ -17,7 +17,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct IncidentRow {
     #[schemars(with = "String")]
     pub id: IncidentId,
@@ -56,7 +55,6 @@ impl Row for IncidentRow {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct WaitingView {
     /// A fixed word, such as `cooldown`, `frozen`, `person` or `no-quorum`.
     pub code: String,
@@ -68,7 +66,6 @@ pub struct WaitingView {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct NextStep {
     pub step: String,
     /// What it does, in words.
@@ -92,7 +89,6 @@ pub struct NextStep {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct AttemptRow {
     pub number: u32,
     pub step: String,
@@ -168,7 +164,7 @@ impl IncidentRow {
             trigger: TriggerView::of(agent, &incident.trigger),
             opened_at: incident.opened_at,
             closed_at: incident.closed_at,
-            part_of: protocol::internal::leading_incident(agent.context(), incident),
+            part_of: protocol::agent::leader::outages::leading_incident(agent.context(), incident),
             has_evidence: incident.evidence.as_ref().is_some_and(|evidence| evidence.bytes > 0),
             attempts: incident.attempts.iter().map(|one| attempt(agent, incident, one)).collect(),
         }

@@ -17,7 +17,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct JobRow {
     pub name: String,
     pub id: u64,
@@ -70,7 +69,6 @@ impl Row for JobRow {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct JobView {
     pub schema: u32,
     #[serde(flatten)]
@@ -88,7 +86,6 @@ pub struct JobView {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct SignalRow {
     pub at: Timestamp,
     /// `success`, `start`, `fail` or `log`.

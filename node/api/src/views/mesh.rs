@@ -4,7 +4,6 @@ use super::peer::Role;
 use crate::{requests::Failure, views::envelope::SCHEMA};
 use node_net::Contact;
 use node_setup::connection::MeshAddress;
-use protocol::types::internal::since;
 use protocol::{
     agent::Agent,
     document::{bundle::Canary, signatures::Endorsed},
@@ -12,6 +11,7 @@ use protocol::{
     record::trust_document::TrustChain,
     types::{
         id::{IncidentId, Name, PeerId, RaftId},
+        since,
         time::{Now, Timestamp},
     },
 };
@@ -45,7 +45,6 @@ pub struct MeshView {
 
 /// The answer to `Query::Mesh`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct FullMeshView {
     #[serde(flatten)]
     pub mesh: MeshView,
@@ -56,27 +55,21 @@ pub struct FullMeshView {
     pub web_urls: Vec<String>,
     /// Whether all hosts can bind recipes to what they run.
     #[serde(default)]
-    #[doc(hidden)]
     pub has_mesh_wide_recipes: bool,
     /// The format of the mesh. 0 from release 0.3.0 and older.
     #[serde(default)]
-    #[doc(hidden)]
     pub format: u32,
     /// Whether all hosts can read a secret whose value is encrypted once.
     #[serde(default)]
-    #[doc(hidden)]
     pub has_shared_secrets: bool,
     /// Whether all hosts accept a revision with an index of the `[[host]]` documents.
     #[serde(default)]
-    #[doc(hidden)]
     pub has_host_index: bool,
     /// Empty from release 0.3.0 and older.
     #[serde(default)]
-    #[doc(hidden)]
     pub join_addresses: Vec<SocketAddr>,
     /// The address at which the others reach each voter, and the host that answers.
     #[serde(default)]
-    #[doc(hidden)]
     pub entrances: BTreeMap<String, SocketAddr>,
 }
 
@@ -140,7 +133,6 @@ impl MeshView {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct GroupView {
     pub schema: u32,
     pub members: Vec<MemberRow>,
@@ -151,7 +143,6 @@ pub struct GroupView {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct MemberRow {
     pub name: String,
     pub id: PeerId,
@@ -188,7 +179,6 @@ pub struct AppliedView {
 
 /// The answer to an order that opens an incident.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct OpenedView {
     pub schema: u32,
     pub id: IncidentId,

@@ -8,45 +8,38 @@
 mod agentless_hosts;
 pub mod alerts;
 pub mod audit;
-#[doc(hidden)]
 pub mod cause;
 pub mod check_history;
 pub mod checks;
-pub(crate) mod coverage;
+pub mod coverage;
 pub mod discovery;
 mod document_diff;
 mod document_warnings;
 pub mod documents;
 pub mod envelope;
 pub mod full_status;
-#[doc(hidden)]
 pub mod holds;
 mod incident;
 mod incident_row;
 pub mod jobs;
 mod mesh;
-#[doc(hidden)]
 pub mod old_recipes;
 pub mod past;
 mod peer;
-#[doc(hidden)]
 pub mod protection;
-pub(crate) mod risks;
+pub mod risks;
 pub mod runbooks;
 pub mod secrets;
-pub(crate) mod service;
-pub(crate) mod service_names;
+pub mod service;
+pub mod service_names;
 mod service_warnings;
-#[doc(hidden)]
 pub mod services;
-#[doc(hidden)]
 pub mod small_mesh;
-pub(crate) mod standing_approvals;
+pub mod standing_approvals;
 mod statistics;
 mod status;
 pub mod streams;
-// The API check reads the documentation, and no release has this module.
-#[cfg(all(not(doc), any(test, feature = "fixtures")))]
+#[cfg(any(test, feature = "fixtures"))]
 #[allow(clippy::unwrap_used, reason = "only tests use this module")]
 pub mod test_fixtures;
 pub mod time_zones;
@@ -55,7 +48,7 @@ pub mod trigger;
 pub use agentless_hosts::AgentlessRow;
 pub(crate) use agentless_hosts::agentless_hosts;
 pub use alerts::{AlertRow, alert_rows, alerts};
-pub use checks::{CheckRow, checks, trial};
+pub use checks::{CheckRow, checks};
 pub(crate) use document_diff::difference;
 pub use document_diff::{DiffRow, DifferenceView, RollbackView, unified_diff};
 pub use documents::{DocumentRow, document, documents, history};

@@ -5,7 +5,7 @@ use protocol::{
     agent::Agent,
     document::{Runbook, source_text::Written, spec::ProbeSpec},
     trigger::description::shortened,
-    types::{document_key::DocumentKey, internal::since},
+    types::{document_key::DocumentKey, since},
 };
 use std::collections::BTreeMap;
 
@@ -57,7 +57,6 @@ pub fn warning(runbooks: &[String]) -> Option<String> {
 }
 
 /// Says so if this binary has other versions of signed standing recipes.
-#[doc(hidden)]
 pub fn note_on_versions(
     mut recipes: Vec<Recipe>,
     signed: &BTreeMap<DocumentKey, Written>,

@@ -16,7 +16,6 @@ use std::collections::BTreeSet;
 const INCIDENTS_MAX: usize = 5_000;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct SourcesView {
     pub revision: u64,
     /// One for each document.
@@ -26,11 +25,9 @@ pub struct SourcesView {
     pub now: Timestamp,
     /// The whole files that have tests, if all their documents are still in effect.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[doc(hidden)]
     pub tested: Vec<Source>,
     /// The file from which each of `sources` was applied, in their order.
     #[serde(default)]
-    #[doc(hidden)]
     pub files: Vec<String>,
 }
 
@@ -73,7 +70,6 @@ impl SourcesView {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct PastView {
     /// Newest first.
     pub incidents: Vec<PastIncident>,

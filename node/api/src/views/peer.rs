@@ -83,7 +83,6 @@ impl Row for PeerRow {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct PeerView {
     pub schema: u32,
     #[serde(flatten)]
@@ -107,7 +106,6 @@ pub struct PeerView {
 
 /// The latest result of a check.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ResultRow {
     pub name: Name,
     pub verdict: String,
@@ -119,12 +117,10 @@ pub struct ResultRow {
     pub muted_by: Option<Name>,
     /// The state of its service or site, such as `serving` or `stopped`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[doc(hidden)]
     pub state: Option<String>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct SilenceView {
     pub incident: IncidentId,
     pub kind: String,

@@ -6,7 +6,7 @@ use protocol::{
         Document, HostFacts,
         spec::{ProbeSpec, Spec, Specs},
     },
-    ledger::{Ledger, internal::Draft},
+    ledger::{Ledger, documents::specs::Draft},
     trigger::description::shortened,
     types::{
         document_key::DocumentKey,

@@ -1,8 +1,11 @@
 //! The faults that do no harm yet.
 
 use protocol::{
-    agent::Agent,
-    internal::{HostRisk, Risk, known_risks},
+    agent::{
+        Agent,
+        risks::{HostRisk, known_risks},
+    },
+    types::risk::Risk,
 };
 use serde::{Deserialize, Serialize};
 

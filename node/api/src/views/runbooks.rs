@@ -17,7 +17,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct RunbookRow {
     #[schemars(with = "String")]
     pub name: Name,
@@ -80,7 +79,6 @@ pub fn runbooks(agent: &Agent) -> Value {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct PlanView {
     pub schema: u32,
     pub runbook: Name,
@@ -91,7 +89,6 @@ pub struct PlanView {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct StepRow {
     pub step: String,
     pub does: String,
@@ -100,7 +97,6 @@ pub struct StepRow {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct RuleRow {
     pub rule: String,
     /// Whether it permits the first step.

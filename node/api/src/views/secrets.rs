@@ -26,7 +26,6 @@ type Documents = BTreeMap<DocumentKey, Document>;
 const HOSTS_NAMED_MAX: usize = 8;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct SecretRow {
     pub name: Name,
     /// The revision that last changed it.
@@ -41,7 +40,6 @@ impl Row for SecretRow {
 
 /// A host for which a secret can be encrypted.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct RecipientRow {
     pub name: Name,
     pub address: std::net::SocketAddr,

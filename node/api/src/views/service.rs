@@ -8,12 +8,11 @@ use super::{
     services::{ServiceRow, states_on},
 };
 use crate::Failure;
-use node_host::internal::ServiceDescription;
+use node_host::changes::description::ServiceDescription;
 use protocol::{
-    agent::Agent,
+    agent::{Agent, risks::known_risks},
     document::problem::did_you_mean,
     history::{Excerpt, MetricExcerpt, Period, Slot, Times},
-    internal::known_risks,
     ledger::incident::Incident,
     types::{
         id::{IncidentId, PeerId},

@@ -7,11 +7,11 @@ use protocol::{
         parse::parse,
         spec::{CheckSpec, ProbeSpec, ServiceName, Spec, Specs},
     },
-    ledger::{Ledger, internal::Draft},
+    ledger::{Ledger, documents::specs::Draft},
     trigger::description::shortened,
     types::{
         document_key::{DocumentKey, DocumentKind},
-        internal::since,
+        since,
     },
 };
 use std::collections::BTreeSet;

@@ -3,10 +3,10 @@
 use protocol::{
     agent::Agent,
     document::spec::ProbeSpec,
-    internal::ServiceStatus,
     types::{
         health_report::CheckState,
         id::{Name, PeerId},
+        service_status::ServiceStatus,
         time::Timestamp,
         verdict::Verdict,
     },
@@ -24,7 +24,6 @@ const HOSTS_NAMED_MAX: usize = 3;
 const UNKNOWN: &str = "unknown";
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct ServiceRow {
     /// A unit, a container, the address of a site, or the name of a check.
     pub name: String,
@@ -42,7 +41,6 @@ pub struct ServiceRow {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct ServiceOnHost {
     pub host: String,
     /// The check that says most about it.

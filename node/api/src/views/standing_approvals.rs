@@ -1,13 +1,15 @@
 //! The repairs that operators have approved for good.
 
 use protocol::{
-    agent::Agent,
-    internal::{RepairClaim, repair_claim},
+    agent::{Agent, standing_approvals::repair_claim},
     ledger::{
         incident::Incident,
-        internal::{standing_approvals_of, usage_of},
+        standing_approvals::rules::{standing_approvals_of, usage_of},
     },
-    types::time::{Timestamp, format_span},
+    types::{
+        healing::RepairClaim,
+        time::{Timestamp, format_span},
+    },
 };
 use serde::{Deserialize, Serialize};
 

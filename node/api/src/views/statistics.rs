@@ -12,7 +12,6 @@ use serde_json::Value;
 use std::cmp::Reverse;
 
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct StatsRow {
     pub name: String,
     /// The number of incidents, or of attempts for a step or a plugin.
@@ -29,7 +28,6 @@ pub struct StatsRow {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct ChangeRow {
     #[schemars(with = "super::envelope::Time")]
     pub at: Timestamp,
@@ -53,7 +51,6 @@ impl Row for ChangeRow {
 }
 
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum GroupingError {
     #[error("use one of {}", Grouping::WORDS.map(|(name, _)| name).join(", "))]
     Unknown,

@@ -11,7 +11,6 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct StreamsView {
     pub schema: u32,
     pub streams: Vec<StreamRow>,
@@ -21,7 +20,6 @@ pub struct StreamsView {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct StreamRow {
     pub name: Name,
     pub kind: String,
@@ -32,7 +30,6 @@ pub struct StreamRow {
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct PartitionRow {
     pub partition: u32,
     /// The next one to read.
@@ -48,7 +45,6 @@ pub struct PartitionRow {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct StreamErrorView {
     pub since: Timestamp,
     pub why: String,

@@ -230,6 +230,7 @@ impl Sample {
             worker: peer(2),
             start_by,
             until: start_by.plus(Duration::from_secs(70)),
+            claim: None,
         };
         self.commit(1, record);
     }
@@ -259,7 +260,7 @@ impl Sample {
 
     pub fn hold(&mut self, refusal: Refusal) {
         let incident = self.incident();
-        self.commit(1, Record::Held { incident, refusal });
+        self.commit(1, Record::Held { incident, refusal, edit: None });
     }
 
     pub fn freeze(&mut self, reason: &str) {

@@ -11,7 +11,6 @@ use protocol::{
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct TriggerView {
     /// When the problem was first seen.
     pub since: Timestamp,
@@ -21,7 +20,6 @@ pub struct TriggerView {
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum Cause {
     Check {
         check: Name,
@@ -76,7 +74,6 @@ pub enum Cause {
 
 /// The result of a direct probe from another host.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct WitnessRow {
     pub witness: String,
     pub seen: String,

@@ -1,25 +1,24 @@
 //! Asks the servers that a failing service uses on other hosts what has happened to them.
 
-use super::diagnoses;
-use super::host_names;
+use super::{diagnoses, host_names};
 use crate::{context::Daemon, outgoing};
 use futures::future::join_all;
-use node_api::internal::{ClientFailure, DiagnoseRequest};
+use node_api::peer_fields::{ClientFailure, DiagnoseRequest};
 use node_host::{
-    changes::{Basis, Diagnosis, Explanation, Symptom},
-    internal::{ask_watch, blamed_by_client, earlier, tell_watch, watch_time},
+    changes::{Basis, Diagnosis, Explanation, Symptom, earlier},
+    system::service_memory::{ask_watch, tell_watch, watch_time},
 };
 use protocol::{
-    internal::{Server, SharedCause},
     ledger::incident::Subject,
     types::{
         id::{Name, PeerId},
-        internal::numbered::Numbered,
+        numbered::Numbered,
+        report::{Server, SharedCause},
         time::Timestamp,
         verdict::Verdict,
     },
 };
-use protocol_watch::internal::{Client, Input, ReasonToAsk, RestartFindings};
+use protocol_watch::{Client, Input, ReasonToAsk, RestartFindings};
 use std::time::Duration;
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
@@ -117,8 +116,7 @@ pub(crate) async fn answer(
     let _turn = turn.await.map_err(|_late| "too many clients ask")?;
     let ages = [client.passed_ago, client.failed_ago, client.changed_within];
     let (changes, facts) = (&daemon.host.changes, &daemon.host.facts);
-    let (cause, service) =
-        blamed_by_client(changes, facts, client.port, ages, client.hangs).await?;
+    let (cause, service) = changes.for_client(facts, client.port, ages, client.hangs).await?;
     // In a large mesh, this host may never hear that the client works again.
     let is_heard = |check: &Name| daemon.agent().view().check(from, check).is_some();
     let check = client.check.filter(|it| client.failed_ago < BLAMES_WITHIN && is_heard(it));

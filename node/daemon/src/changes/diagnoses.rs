@@ -4,21 +4,23 @@ use super::{failures, state::Known};
 use crate::{cluster::peer_client, context::Daemon};
 use node_api::{
     Failure,
-    internal::{DiagnoseRequest, NewRequest, NewResponse},
+    peer_fields::DiagnoseRequest,
+    peer_messages::{PeerRequest, PeerResponse},
 };
 use node_host::changes::{Basis, Diagnosis, Difference, Explanation};
 use protocol::{
-    internal::{Envelope, SharedCause},
     ledger::incident::Incident,
     types::{
         id::{IncidentId, Name, PeerId},
-        internal::{numbered::Numbered, text_order::in_order},
+        numbered::Numbered,
         refusal::Refusal,
+        report::SharedCause,
         text::printable,
+        text_order::in_order,
         verdict::Verdict,
     },
 };
-use protocol_watch::internal::RestartFindings;
+use protocol_watch::RestartFindings;
 use std::time::{Duration, Instant};
 
 /// An overloaded host then answers with what its check has found.
@@ -58,9 +60,9 @@ pub(super) async fn ask(
     request: DiagnoseRequest,
     within: Duration,
 ) -> Result<Diagnosis, Failure> {
-    let request = Envelope::New(NewRequest::Diagnose(request));
-    let answer = peer_client::ask_any(daemon, peer, &request, within).await?;
-    let Envelope::New(NewResponse::Diagnose(diagnosis)) = answer else {
+    let request = PeerRequest::Diagnose(request);
+    let answer = peer_client::ask(daemon, peer, &request, within).await?;
+    let PeerResponse::Diagnose(diagnosis) = answer else {
         return Err(peer_client::unexpected());
     };
     Ok(with_texts(diagnosis, |text| {
@@ -166,8 +168,7 @@ async fn remember(
     let diagnosis = with_texts(found.diagnosis, |text| in_order(&printable(&mask.redact(&text))));
     let found = Explanation { diagnosis, ..found };
     changes.remember(id, &found);
-    let saved =
-        tokio::time::timeout(SAVE_WITHIN, node_host::internal::save_explanations(changes)).await;
+    let saved = tokio::time::timeout(SAVE_WITHIN, changes.save_incidents()).await;
     if !matches!(saved, Ok(Ok(()))) {
         tracing::info!(incident = %id, ?saved, "a restart of the agent may lose this cause");
     }

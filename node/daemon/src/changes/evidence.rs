@@ -5,8 +5,7 @@ use crate::context::Daemon;
 use node_host::secrets::Mask;
 use protocol::{
     document::{Collect, EvidenceItem},
-    internal::ServiceStatus,
-    types::id::IncidentId,
+    types::{id::IncidentId, service_status::ServiceStatus},
 };
 use std::{io, time::Duration};
 

@@ -7,18 +7,24 @@ use super::{
 use crate::context::Daemon;
 use node_host::{
     changes::{Basis, Symptom},
-    checks::Judged,
-    internal::{ask_watch, count_crashes, record_result, tell_watch, watch_time},
+    checks::{
+        Judged,
+        watched::{count_crashes, record_result},
+    },
+    system::service_memory::{ask_watch, tell_watch, watch_time},
 };
 use protocol::{
-    agent::Observation,
+    agent::{self, Observation, service_steps::warn_of_crashes},
     document::spec::{CheckSpec, ProbeSpec, ServiceName},
-    internal::{CheckDetails, Envelope, NewInput, ServiceStatus, SharedCause, warn_of_crashes},
     ledger::incident::{Incident, Subject},
     record::Trigger,
-    types::verdict::Verdict,
+    types::{
+        report::{CheckDetails, SharedCause},
+        service_status::ServiceStatus,
+        verdict::Verdict,
+    },
 };
-use protocol_watch::internal::{Cause, ChangeEvidence, Input, fit_repair, fit_restart};
+use protocol_watch::{Cause, ChangeEvidence, Input, fit_repair, fit_restart};
 use std::{
     sync::Arc,
     time::{Duration, Instant},
@@ -88,7 +94,7 @@ pub(crate) async fn annotate(daemon: &Arc<Daemon>, check: &CheckSpec, judged: &m
             .unzip();
     judged.details.outage = part;
     if let Some(due) = due.filter(|it| !it.is_empty()) {
-        daemon.agent.send_any(Envelope::New(NewInput::ChecksDue(due))).await;
+        daemon.agent.send(agent::Input::ChecksDue(due)).await;
     }
 }
 

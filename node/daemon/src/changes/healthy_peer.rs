@@ -2,12 +2,12 @@
 
 use super::host_names;
 use crate::{cluster::peer_client, context::Daemon};
-use node_api::internal::{CompareRequest, CompareResponse, NewRequest, NewResponse};
-use node_host::changes::{Basis, Diagnosis, Explanation, comparison};
-use protocol::{
-    internal::Envelope,
-    types::id::{Name, PeerId},
+use node_api::{
+    peer_fields::{CompareRequest, CompareResponse},
+    peer_messages::{PeerRequest, PeerResponse},
 };
+use node_host::changes::{Basis, Diagnosis, Explanation, comparison};
+use protocol::types::id::{Name, PeerId};
 use std::time::Duration;
 
 /// A message waits for it.
@@ -56,15 +56,8 @@ async fn compare(
             key,
             wanted,
         };
-        match peer_client::ask_any(
-            daemon,
-            peer,
-            &Envelope::New(NewRequest::Compare(request)),
-            COMPARE_WITHIN,
-        )
-        .await
-        {
-            Ok(Envelope::New(NewResponse::Compare(answer))) => Ok(answer),
+        match peer_client::ask(daemon, peer, &PeerRequest::Compare(request), COMPARE_WITHIN).await {
+            Ok(PeerResponse::Compare(answer)) => Ok(answer),
             other => Err(other.err().unwrap_or_else(peer_client::unexpected).message),
         }
     };

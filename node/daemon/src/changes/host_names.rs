@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 pub(super) fn of(daemon: &Daemon) -> HostNames {
     let hostname = rustix::system::uname().nodename().to_string_lossy().into_owned();
-    let own = node_net::internal::own_addresses((std::net::Ipv6Addr::UNSPECIFIED, 0).into());
+    let own = node_net::own_addresses((std::net::Ipv6Addr::UNSPECIFIED, 0).into());
     let mut own = BTreeSet::from_iter(own.iter().map(|it| it.ip().to_string()));
     own.extend(hostname.split('.').next().map(str::to_owned));
     let mut all = own.clone();

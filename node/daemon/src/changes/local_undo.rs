@@ -4,7 +4,10 @@ use super::restoration::{Check, Restoration};
 use crate::{context::Daemon, steps::step_error::StepError};
 use node_api::{Exit, Failure};
 use node_host::{
-    internal::{LocalUndo, UndoRequest, plan_local_undo, record_now},
+    changes::{
+        LocalUndo, UndoRequest,
+        local_undo::{plan_local_undo, record_now},
+    },
     steps::files::AttemptFiles,
 };
 use std::time::Duration;

@@ -21,7 +21,7 @@ pub(crate) mod state;
 pub(crate) mod undo;
 
 use crate::context::Daemon;
-use protocol::types::internal::since;
+use protocol::types::since;
 use std::{sync::Arc, time::Duration};
 
 const SCAN_EVERY: Duration = Duration::from_secs(20);
@@ -37,8 +37,8 @@ pub(crate) async fn keep_recording(daemon: Arc<Daemon>) {
         }
     };
     let risks = risks::keep_looking(&daemon);
-    let images = node_host::internal::keep_earlier_images(&daemon.host.facts);
-    let packages = node_host::internal::keep_packages(&daemon.host.changes);
+    let images = node_host::managers::engines::kept_images::keep_earlier_images(&daemon.host.facts);
+    let packages = node_host::changes::package_keeper::keep_packages(&daemon.host.changes);
     let all = futures::future::join4(
         Box::pin(recording),
         Box::pin(risks),

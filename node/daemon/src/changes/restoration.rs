@@ -5,17 +5,21 @@ use crate::{checks::check_runner, context::Daemon, steps::step_error::StepError}
 use futures::{StreamExt, stream};
 use node_disk::blocking::run_blocking;
 use node_host::{
-    changes::{Store, Undo},
+    changes::{
+        Store, Undo,
+        contract::{check_undo, record_useless_undo},
+        local_undo::keep_versions_as,
+    },
     checks::{Judged, forget_page_errors},
-    internal::{ask_watch, check_undo, keep_versions_as, record_useless_undo},
     services::uptime,
+    system::service_memory::ask_watch,
 };
 use protocol::{
     agent::output::Variables,
     document::spec::{CheckSpec, ProbeSpec},
     types::verdict::Verdict,
 };
-use protocol_watch::internal::{Decision, Harm, Proof, Recovery};
+use protocol_watch::{Decision, Harm, Proof, Recovery};
 use std::{
     collections::BTreeSet,
     time::{Duration, SystemTime},
@@ -166,7 +170,7 @@ impl Restoration<'_> {
         let done = String::from_iter(done.iter().map(|done| format!(", {done}")));
         let own = self.check.map(|it| &it.0);
         if let Some(check) = own {
-            forget_page_errors(facts, check).await;
+            forget_page_errors(facts, check);
         }
         let loaded_at = Instant::now();
         loop {

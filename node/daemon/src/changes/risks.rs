@@ -4,12 +4,12 @@ use super::{SCAN_EVERY, processor_ticks};
 use crate::context::Daemon;
 use node_api::{
     Exit, Failure,
-    internal::{RiskRow, RisksView},
+    views::risks::{RiskRow, RisksView},
 };
-use node_host::internal::{Outlook, TestPolicy, record_now};
+use node_host::changes::{Outlook, local_undo::record_now, risks::TestPolicy};
 use protocol::{
-    internal::{Risk, is_dismissed, report_risks},
-    types::internal::since,
+    agent::risks::{is_dismissed, report_risks},
+    types::{risk::Risk, since},
 };
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use std::time::Duration;
 const SURVEY_WAITS: Duration = Duration::from_secs(8);
 
 fn policy(daemon: &Daemon) -> TestPolicy {
-    let may_run = protocol::internal::may_run_programs(&daemon.agent());
+    let may_run = protocol::agent::risks::may_run_programs(&daemon.agent());
     TestPolicy { may_run, mask: daemon.host.secrets.mask() }
 }
 
@@ -80,7 +80,7 @@ pub(crate) async fn view(daemon: &Daemon) -> Result<RisksView, Failure> {
 pub(crate) async fn for_survey(daemon: &Daemon) -> Vec<Risk> {
     match tokio::time::timeout(SURVEY_WAITS, Box::pin(outlook(daemon))).await {
         Ok(Ok(found)) => {
-            found.risks.iter().take(protocol::internal::RISKS_MAX).map(Risk::bounded).collect()
+            found.risks.iter().take(protocol::types::risk::RISKS_MAX).map(Risk::bounded).collect()
         }
         failure => {
             tracing::info!(?failure, "a survey lacks the risks of this host");

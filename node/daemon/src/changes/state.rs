@@ -1,9 +1,9 @@
 //! Remembers findings, so that one failure is not investigated again and again.
 
 use node_host::changes::Explanation;
-use protocol::{
-    internal::ServiceStatus,
-    types::id::{IncidentId, Name},
+use protocol::types::{
+    id::{IncidentId, Name},
+    service_status::ServiceStatus,
 };
 use std::{collections::BTreeMap, time::Instant};
 

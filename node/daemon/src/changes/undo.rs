@@ -8,8 +8,7 @@ use crate::{checks::check_runner, context::Daemon, steps::step_error::StepError}
 use node_host::{changes::Explanation, checks::Judged};
 use protocol::{
     agent::Observation,
-    internal::EditId,
-    types::{id::IncidentId, verdict::Verdict},
+    types::{id::IncidentId, shared_change::EditId, verdict::Verdict},
 };
 use std::time::Duration;
 use tokio::time::{Instant, sleep};

@@ -64,7 +64,7 @@ impl SharedModels {
 
     /// Adjusts the result of a check run according to the usual values, and learns from it.
     pub(crate) fn judge(&self, check: &CheckSpec, run: &mut CheckRun, at: Timestamp) {
-        let judged = self.lock().judge_run(check, (run.verdict, &run.summary), &run.data, at);
+        let judged = self.lock().judge(check, (run.verdict, &run.summary), &run.data, at);
         (run.verdict, run.summary) = judged;
     }
 }

@@ -11,10 +11,9 @@ use node_host::{
 use protocol::{
     agent::{Input, Observation, output::Variables},
     document::spec::{CheckSpec, ProbeSpec},
-    internal::{CheckDetails, NewInput},
     record::Trigger,
     service::Launch,
-    types::{id::Name, verdict::Verdict},
+    types::{id::Name, report::CheckDetails, verdict::Verdict},
 };
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -31,7 +30,7 @@ pub(crate) async fn run_scheduled(
     daemon: &std::sync::Arc<Daemon>,
     check: CheckSpec,
     variables: Variables,
-) -> Option<NewInput> {
+) -> Option<Input> {
     if runs_program(&check.probe) {
         let _turn = daemon.checks.starts.lock().await;
         tokio::time::sleep(BETWEEN_STARTS).await;
@@ -66,12 +65,7 @@ pub(crate) async fn run_scheduled(
     if let Some(observation) = observation {
         daemon.tell(Input::CheckObserved { check: check.name.clone(), observation }).await;
     }
-    Some(NewInput::CheckRan {
-        check: check.name,
-        verdict: run.verdict,
-        summary: run.summary,
-        details,
-    })
+    Some(Input::CheckRan { check: check.name, verdict: run.verdict, summary: run.summary, details })
 }
 
 /// Runs a check with the secrets that it names.
@@ -89,10 +83,7 @@ pub(crate) async fn judge(daemon: &Daemon, check: &CheckSpec, mut variables: Var
     crate::changes::backends::follow_clients(daemon, &check.name);
     if matches!(check.probe, ProbeSpec::Site(_)) {
         let agent = daemon.agent();
-        node_host::internal::expect_sites_of(
-            &daemon.host.facts,
-            agent.ledger().documents().check_specs(),
-        );
+        checks::site::expect_sites_of(&daemon.host.facts, agent.ledger().documents().check_specs());
     }
     if let Err(why) = add_secrets(&daemon.host.secrets, check, &mut variables) {
         return (CheckRun::new(Verdict::Unknown, why), None).into();

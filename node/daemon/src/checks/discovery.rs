@@ -7,9 +7,11 @@ use crate::{cluster::peer_client::NOT_READY, history::PageCache};
 use futures::{StreamExt, stream};
 use node_agent::shared_agent::SharedAgent;
 use node_api::{
-    internal::ServiceAnswers,
     peer_messages::{PeerRequest, PeerResponse},
-    views::discovery::{DiscoveryRow, FoundService, sample},
+    views::{
+        discovery::{DiscoveryRow, FoundService, sample},
+        service::ServiceAnswers,
+    },
 };
 use node_disk::blocking::run_blocking;
 use node_host::{
@@ -26,7 +28,7 @@ use protocol::{
     codec,
     document::spec::CheckSpec,
     history::Period,
-    types::{id::PeerId, internal::since, verdict::Verdict},
+    types::{id::PeerId, since, verdict::Verdict},
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -77,8 +79,7 @@ impl Discovery {
         let mut recipes =
             loaded.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
         let format = self.agent.lock().ledger().format();
-        node_recipes::internal::fit_format(&mut recipes, format.0)
-            .map_err(|error| error.to_string())?;
+        node_recipes::fit_format(&mut recipes, format.0).map_err(|error| error.to_string())?;
         if format >= since::SERVICES {
             recipes.iter_mut().for_each(Recipe::make_mesh_wide);
         }

@@ -5,7 +5,7 @@ use crate::{
 };
 use node_agent::shared_agent::SharedAgent;
 use node_api::views::secrets::of_notifier;
-use node_host::{internal::Machine, secrets::Secrets};
+use node_host::{secrets::Secrets, system::machine::Machine};
 use node_setup::phone_address::{FINGERPRINT, PhoneFiles};
 use protocol::{
     agent::{
@@ -95,7 +95,7 @@ fn facts(task: &FactCollector, controller: Option<String>) -> BTreeMap<String, S
     let mut facts = BTreeMap::from([
         ("kernel".to_owned(), text(system.release())),
         ("host".to_owned(), text(system.nodename())),
-        (protocol::internal::ARCHITECTURE.to_owned(), std::env::consts::ARCH.to_owned()),
+        (protocol::types::report::ARCHITECTURE.to_owned(), std::env::consts::ARCH.to_owned()),
     ]);
     let cpus = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
     facts.insert("cpus".to_owned(), cpus.to_string());
@@ -105,7 +105,7 @@ fn facts(task: &FactCollector, controller: Option<String>) -> BTreeMap<String, S
     }
     facts.extend(node_host::system::time_zone().map(|zone| (TIME_ZONE.to_owned(), zone)));
     let listed = task.agent.lock().info().address;
-    let own = task.net.local_addr().into_iter().flat_map(node_net::internal::own_addresses);
+    let own = task.net.local_addr().into_iter().flat_map(node_net::own_addresses);
     facts.extend(of_addresses(own.filter(|it| *it != listed && !it.ip().is_loopback())));
     let key = node_setup::key_place::written_at(&task.data);
     facts.extend(key.map(|at| (OPERATOR_KEY.to_owned(), format!("file {}", at.millis()))));

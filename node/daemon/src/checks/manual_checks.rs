@@ -101,8 +101,7 @@ pub(crate) async fn run_here(daemon: &Daemon, name: &Name) -> Answer {
             };
             // Judges the result as in a regular run, but learns nothing from it.
             let text = (run.verdict, run.summary.as_str());
-            (run.verdict, run.summary) =
-                check_models.clone().judge_run(&check, text, &run.data, at);
+            (run.verdict, run.summary) = check_models.clone().judge(&check, text, &run.data, at);
             run
         }
     };

@@ -3,12 +3,12 @@
 //! The neighbor only connects to the address that the log or the voters have for the caller, and sends nothing.
 
 use crate::{cluster::peer_client, context::Daemon};
-use node_api::internal::{ConnectRequest, ConnectResponse, NewRequest, NewResponse};
-use node_host::system::shortage;
-use protocol::{
-    internal::Envelope,
-    types::{id::PeerId, rendezvous_hash},
+use node_api::{
+    peer_fields::{ConnectRequest, ConnectResponse},
+    peer_messages::{PeerRequest, PeerResponse},
 };
+use node_host::system::shortage;
+use protocol::types::{id::PeerId, rendezvous_hash};
 use std::time::Duration;
 use tokio::{net::TcpStream, time::timeout};
 
@@ -44,11 +44,9 @@ pub(crate) async fn reach(
 pub(crate) async fn ask(daemon: &Daemon, peer: PeerId, request: ConnectRequest) -> Option<bool> {
     let within =
         ANSWER_WITHIN + if request.tries_agent { 2 * AGENT_WITHIN } else { Duration::ZERO };
-    let answer =
-        peer_client::ask_any(daemon, peer, &Envelope::New(NewRequest::Connect(request)), within)
-            .await;
+    let answer = peer_client::ask(daemon, peer, &PeerRequest::Connect(request), within).await;
     let answer = answer.inspect_err(|why| tracing::debug!(%why, "a neighbor has not tried a port"));
-    let Envelope::New(NewResponse::Connect(response)) = answer.ok()? else { return None };
+    let PeerResponse::Connect(response) = answer.ok()? else { return None };
     Some(response.has_connected)
 }
 

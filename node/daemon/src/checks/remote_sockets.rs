@@ -3,12 +3,12 @@
 //! Gossip would come too late for a check that runs right after a stop.
 
 use crate::{cluster::peer_client, context::Daemon};
-use node_api::internal::{NewRequest, NewResponse, SocketRequest};
-use node_host::checks::tools::SocketState;
-use protocol::{
-    internal::{Envelope, Server},
-    types::id::PeerId,
+use node_api::{
+    peer_fields::SocketRequest,
+    peer_messages::{PeerRequest, PeerResponse},
 };
+use node_host::checks::tools::SocketState;
+use protocol::types::{id::PeerId, report::Server};
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -26,11 +26,11 @@ pub(crate) async fn ask(
     let found = if has_peers { host_at(daemon, host, port).await } else { None };
     let Some((peer, name)) = found else { return Some(SocketState::NoSocketUnit) };
     let request = SocketRequest { host: host.to_owned(), port, is_http };
-    let request = Envelope::New(NewRequest::Socket(request));
-    let answer = peer_client::ask_any(daemon, peer, &request, ANSWER_WITHIN).await;
+    let request = PeerRequest::Socket(request);
+    let answer = peer_client::ask(daemon, peer, &request, ANSWER_WITHIN).await;
     let answer =
         answer.inspect_err(|why| tracing::debug!(%why, "the state of a socket is unknown"));
-    let Envelope::New(NewResponse::Socket(state)) = answer.ok()? else { return None };
+    let PeerResponse::Socket(state) = answer.ok()? else { return None };
     Some(match state {
         SocketState::Stopped(service) => SocketState::Stopped(format!("{service} on {name}")),
         SocketState::Changing(when) => SocketState::Changing(format!("{when} on {name}")),
@@ -40,7 +40,7 @@ pub(crate) async fn ask(
 
 /// The other host that has this name or its address, or else serves a site of this name.
 async fn host_at(daemon: &Daemon, host: &str, port: u16) -> Option<(PeerId, String)> {
-    let addresses = timeout(RESOLVE_WITHIN, node_net::internal::lookup(&format!("{host}:{port}")))
+    let addresses = timeout(RESOLVE_WITHIN, node_net::lookup(&format!("{host}:{port}")))
         .await
         .map_or_else(|_late| Vec::new(), Result::unwrap_or_default);
     if addresses.iter().any(|it| it.ip().is_loopback()) {

@@ -4,16 +4,18 @@ use crate::{cluster::peer_client, context::Daemon, history::queries, outgoing};
 use futures::future::join_all;
 use node_api::{
     Exit, Failure,
-    internal::{
-        ChosenService, DescribeRequest, LogEnd, NewRequest, NewResponse, ReadLogRequest,
-        ServiceAnswers, ServiceView, checks_of,
+    peer_fields::{DescribeRequest, ReadLogRequest},
+    peer_messages::{PeerRequest, PeerResponse},
+    views::{
+        service::{ChosenService, LogEnd, ServiceAnswers, ServiceView},
+        service_names::checks_of,
+        services::states_on,
     },
-    views::services::states_on,
 };
-use node_host::internal::{ServiceDescription, describe_service, logs_of_service};
+use node_host::changes::description::{ServiceDescription, describe_service, logs_of_service};
 use protocol::{
     history::{Excerpt, Period},
-    internal::{Envelope, SignedLogRequest},
+    record::log_request::SignedLogRequest,
     types::{id::PeerId, operators::Scope},
 };
 use std::time::Duration;
@@ -52,9 +54,9 @@ async fn description(
     if peer == daemon.me {
         return Box::pin(own_description(daemon, name)).await.map_err(Failure::unavailable);
     }
-    let request = Envelope::New(NewRequest::Describe(DescribeRequest { service: name.to_owned() }));
-    let answer = peer_client::ask_any(daemon, peer, &request, ANSWER_WITHIN).await?;
-    let Envelope::New(NewResponse::Describe(found)) = answer else {
+    let request = PeerRequest::Describe(DescribeRequest { service: name.to_owned() });
+    let answer = peer_client::ask(daemon, peer, &request, ANSWER_WITHIN).await?;
+    let PeerResponse::Describe(found) = answer else {
         return Err(peer_client::unexpected());
     };
     Ok(*found)
@@ -145,9 +147,9 @@ pub(crate) async fn read_log(
     if host == daemon.me {
         return hand_out_log(daemon, daemon.me, &signed).await;
     }
-    let request = Envelope::New(NewRequest::ReadLog(ReadLogRequest { signed: Some(signed) }));
-    let answer = peer_client::ask_any(daemon, host, &request, ANSWER_WITHIN).await?;
-    let Envelope::New(NewResponse::ReadLog(found)) = answer else {
+    let request = PeerRequest::ReadLog(ReadLogRequest { signed: Some(signed) });
+    let answer = peer_client::ask(daemon, host, &request, ANSWER_WITHIN).await?;
+    let PeerResponse::ReadLog(found) = answer else {
         return Err(peer_client::unexpected());
     };
     Ok(found.logs)

@@ -4,19 +4,19 @@ use crate::{cluster::peer_client, context::Daemon};
 use futures::{StreamExt, stream};
 use node_api::{
     Failure,
-    internal::{NewRequest, NewResponse, SurveyRequest},
+    peer_fields::SurveyRequest,
+    peer_messages::{PeerRequest, PeerResponse},
     views::discovery::{UnwatchedRow, sample},
 };
 use node_host::{
-    internal::{expected_coverage, recorded_coverage},
+    changes::coverage::{expected_coverage, recorded_coverage},
     survey::{self, Survey},
 };
 use protocol::{
     document::spec::ProbeSpec,
-    internal::Envelope,
     types::{
         id::{Name, PeerId},
-        internal::numbered::Numbered,
+        numbered::Numbered,
     },
 };
 use std::{sync::Arc, time::Duration};
@@ -66,9 +66,9 @@ async fn ask(daemon: &Daemon, peer: PeerId, request: SurveyRequest) -> Result<Su
     } else if daemon.agent().view().is_alive(peer) == Some(false) {
         return Err(Failure::unavailable("it is not up"));
     }
-    let request = Envelope::New(NewRequest::Survey(request));
-    let answer = peer_client::ask_any(daemon, peer, &request, within).await?;
-    let Envelope::New(NewResponse::Survey(survey)) = answer else {
+    let request = PeerRequest::Survey(request);
+    let answer = peer_client::ask(daemon, peer, &request, within).await?;
+    let PeerResponse::Survey(survey) = answer else {
         return Err(peer_client::unexpected());
     };
     Ok(survey)

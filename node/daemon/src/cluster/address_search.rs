@@ -71,7 +71,7 @@ async fn look_for_voters(search: &VoterSearch) {
     let asking = hosts.into_iter().map(|(host, port)| async move {
         // Most names are not in DNS.
         if let Ok(Ok(found)) =
-            timeout(LOOK_EVERY, node_net::internal::lookup(&format!("{host}:{port}"))).await
+            timeout(LOOK_EVERY, node_net::lookup(&format!("{host}:{port}"))).await
         {
             futures::future::join_all(found.into_iter().map(|address| meet(search, address))).await;
         }

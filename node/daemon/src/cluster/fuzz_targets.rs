@@ -2,8 +2,8 @@
 
 use super::gossip_filter::{Filter, Listed, generation_id, highest};
 use chitchat::{ChitchatId, NodeState, Serializable};
-use node_api::internal::{AnyRequest, AnyResponse};
-use node_uplinks::{frames::Subscription, internal::AnyFrame};
+use node_api::peer_messages::{PeerRequest, PeerResponse};
+use node_uplinks::frames::{Frame, Subscription};
 use protocol::{
     codec,
     types::{id::PeerId, time::Timestamp},
@@ -14,7 +14,7 @@ use serde::{Serialize, de::DeserializeOwned};
 type Again = fn(&[u8]) -> Option<Vec<u8>>;
 
 pub const MESSAGES: [Again; 4] =
-    [again::<AnyRequest>, again::<AnyResponse>, again::<AnyFrame>, again::<Subscription>];
+    [again::<PeerRequest>, again::<PeerResponse>, again::<Frame>, again::<Subscription>];
 
 fn again<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Option<Vec<u8>> {
     codec::decode::<T>(bytes).ok().map(|message| codec::encode(&message))

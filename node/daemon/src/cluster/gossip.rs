@@ -23,7 +23,7 @@ use node_net::{Book, Net};
 use node_setup::pinned_trust::PinnedTrust;
 use protocol::{
     agent::Input,
-    ledger::internal::gossip_core::SMALL_MESH_MAX,
+    ledger::gossip_core::SMALL_MESH_MAX,
     types::{health_report::SignedReport, id::PeerId},
 };
 use protocol_gossip::pace::{Beat, LARGE, QUIET_CYCLE, Situation, TICK};

@@ -3,15 +3,13 @@
 use crate::{context::Daemon, storage::full_disk};
 use node_api::{
     forward_error::ForwardError,
-    internal::{self, AnyRequest, AnyResponse, NewRequest},
     peer_messages::{PeerRequest, PeerResponse},
 };
 use node_net::StreamKind;
 use protocol::{
     codec,
-    internal::{AnyEntry, Envelope},
     ledger::outcome::Outcome,
-    record::Position,
+    record::{Entry, Position},
     types::id::PeerId,
     uplink::RELAYED_WITHIN,
 };
@@ -33,15 +31,24 @@ pub(crate) const RELAYS_MAX: usize = 32;
 /// one, or it changes nothing. Records about jobs carry a nonce for this purpose.
 pub(crate) async fn to_leader(
     daemon: &Daemon,
-    entry: impl Into<AnyEntry>,
+    entry: impl Into<Entry>,
     within: Duration,
 ) -> Result<(Option<Position>, Outcome), ForwardError> {
-    let ask = internal::propose(entry.into());
-    match internal::released(ask_leader_any(daemon, &ask, within).await?) {
+    let ask = PeerRequest::Propose(entry.into());
+    match ask_leader(daemon, &ask, within).await? {
         PeerResponse::Proposed(position, outcome) => Ok((position, outcome)),
         PeerResponse::Refused(reason) => Err(ForwardError::Failed(reason)),
         PeerResponse::NotLeader(_)
         | PeerResponse::Heard
+        | PeerResponse::Connect(_)
+        | PeerResponse::Survey(_)
+        | PeerResponse::Deliver(_)
+        | PeerResponse::Diagnose(_)
+        | PeerResponse::Compare(_)
+        | PeerResponse::Turn(_)
+        | PeerResponse::Describe(_)
+        | PeerResponse::ReadLog(_)
+        | PeerResponse::Socket(_)
         | PeerResponse::Saw(_)
         | PeerResponse::Joined(_)
         | PeerResponse::Epoch(_)
@@ -74,28 +81,25 @@ pub(crate) async fn to_leader(
 }
 
 /// Passes on the entry of a host with a slice. Thousands of them then wait in line here, and need no handshake with the leader.
-pub(crate) async fn relay(daemon: &Daemon, from: PeerId, entry: AnyEntry) -> PeerResponse {
+pub(crate) async fn relay(daemon: &Daemon, from: PeerId, entry: Entry) -> PeerResponse {
     let later = |reason| PeerResponse::Later { after: RELAYED_WITHIN / 10, reason };
     let Ok(_turn) = tokio::time::timeout(RELAYED_WITHIN / 2, daemon.cluster.relays.acquire()).await
     else {
         return later("many hosts wait for the log".to_owned());
     };
     let answer =
-        Box::pin(ask_leader_any(daemon, &internal::propose_for(from, entry), RELAYED_WITHIN / 3))
+        Box::pin(ask_leader(daemon, &PeerRequest::ProposeFor(from, entry), RELAYED_WITHIN / 3))
             .await;
-    answer.map_or_else(|error| later(error.to_string()), internal::released)
+    answer.unwrap_or_else(|error| later(error.to_string()))
 }
 
 /// The voter that takes this request in place of the leader.
-fn relay_for(daemon: &Daemon, ask: &AnyRequest) -> Option<PeerId> {
-    let is_entry = matches!(
-        ask,
-        Envelope::Released(PeerRequest::Propose(_)) | Envelope::New(NewRequest::Propose(_))
-    );
+fn relay_for(daemon: &Daemon, ask: &PeerRequest) -> Option<PeerId> {
+    let is_entry = matches!(ask, PeerRequest::Propose(_));
     (is_entry && daemon.agent.has_slice()).then(|| daemon.cluster.health.uplink.voter())?
 }
 
-fn addressee(daemon: &Daemon, ask: &AnyRequest) -> Option<PeerId> {
+fn addressee(daemon: &Daemon, ask: &PeerRequest) -> Option<PeerId> {
     daemon.raft_status().leader.map(|leader| relay_for(daemon, ask).unwrap_or(leader))
 }
 
@@ -106,21 +110,9 @@ pub(crate) async fn ask_leader(
     ask: &PeerRequest,
     within: Duration,
 ) -> Result<PeerResponse, ForwardError> {
-    ask_leader_any(daemon, &ask.clone().into(), within).await.map(internal::released)
-}
-
-/// Like [`ask_leader`], for a request of any format.
-pub(crate) async fn ask_leader_any(
-    daemon: &Daemon,
-    ask: &AnyRequest,
-    within: Duration,
-) -> Result<AnyResponse, ForwardError> {
     let format = daemon.agent().ledger().format();
-    internal::check_format(ask, format).map_err(|why| ForwardError::Failed(why.to_string()))?;
-    let is_relayed = matches!(
-        ask,
-        Envelope::Released(PeerRequest::ProposeFor(..)) | Envelope::New(NewRequest::ProposeFor(..))
-    );
+    ask.check_format(format).map_err(|why| ForwardError::Failed(why.to_string()))?;
+    let is_relayed = matches!(ask, PeerRequest::ProposeFor(..));
     let began = Instant::now();
     let deadline = began + within;
     let mut last = ForwardError::NoLeader;
@@ -134,11 +126,9 @@ pub(crate) async fn ask_leader_any(
                 relay_for(daemon, ask).map_or(TRY_WITHIN * (failures + 1), |_| RELAYED_WITHIN),
             );
             match try_while_it_leads(daemon, leader, ask, &bytes, left).await {
-                Ok(Envelope::Released(PeerResponse::NotLeader(other))) => {
-                    hint = other.filter(|other| *other != leader)
-                }
+                Ok(PeerResponse::NotLeader(other)) => hint = other.filter(|other| *other != leader),
                 // A host that has used up its quota must wait itself.
-                Ok(Envelope::Released(PeerResponse::Later { after, reason })) if !is_relayed => {
+                Ok(PeerResponse::Later { after, reason }) if !is_relayed => {
                     // The limit keeps the addition below from overflowing.
                     again = after.min(within).max(AGAIN);
                     last = ForwardError::Postponed(reason);
@@ -172,10 +162,10 @@ pub(crate) async fn ask_leader_any(
 async fn try_while_it_leads(
     daemon: &Daemon,
     leader: PeerId,
-    ask: &AnyRequest,
+    ask: &PeerRequest,
     bytes: &[u8],
     within: Duration,
-) -> Result<AnyResponse, String> {
+) -> Result<PeerResponse, String> {
     let mut trying = std::pin::pin!(one_try(daemon, leader, ask, bytes, within));
     loop {
         tokio::select! {
@@ -192,10 +182,10 @@ async fn try_while_it_leads(
 async fn one_try(
     daemon: &Daemon,
     leader: PeerId,
-    ask: &AnyRequest,
+    ask: &PeerRequest,
     bytes: &[u8],
     within: Duration,
-) -> Result<AnyResponse, String> {
+) -> Result<PeerResponse, String> {
     if leader == daemon.me {
         return Box::pin(super::rpc_server::answer_ask(daemon, daemon.me, ask.clone())).await;
     }

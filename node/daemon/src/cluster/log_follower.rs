@@ -19,7 +19,7 @@ use crate::{
 };
 use node_agent::shared_agent::SharedAgent;
 
-use consensus::{Consensus, internal::AnyFeedItem};
+use consensus::{Consensus, FeedItem};
 use node_net::Net;
 use node_setup::pinned_trust::PinnedTrust;
 use node_uplinks::{
@@ -219,12 +219,12 @@ async fn own_log(follower: &LogFollower) {
     loop {
         tokio::select! {
             () = follower.stop.cancelled() => return,
-            item = feed.next_any() => match item {
-                Some(AnyFeedItem::Committed(position, entry)) => {
-                    let input = protocol::internal::committed(position, entry.map(|entry| *entry));
-                    follower.agent.send_any(input).await;
+            item = feed.next() => match item {
+                Some(FeedItem::Committed(position, entry)) => {
+                    let input = Input::Committed { position, entry: entry.map(|entry| *entry) };
+                    follower.agent.send(input).await;
                 }
-                Some(AnyFeedItem::Snapshot(_, ledger)) => restore(follower, ledger.to_vec()).await,
+                Some(FeedItem::Snapshot(_, ledger)) => restore(follower, ledger.to_vec()).await,
                 None => return,
             },
             changed = group.changed() => {
@@ -288,7 +288,7 @@ async fn follow(follower: &LogFollower, source: &mut Receiver<'_>, reported: &mu
     loop {
         let frame = tokio::select! {
             () = follower.stop.cancelled() => return End::Replaced,
-            frame = source.next_any() => frame,
+            frame = source.next() => frame,
             // The channel closes when a full disk stops the store. This host then keeps following.
             Ok(()) = group.changed() => {
                 let now = group.borrow_and_update().clone();
@@ -304,7 +304,7 @@ async fn follow(follower: &LogFollower, source: &mut Receiver<'_>, reported: &mu
             Ok(_) if trust.may_vote(follower.me) != may_vote && is_large(follower) => {
                 Err(End::Replaced)
             }
-            Ok(frame) => source.take_any(frame).await,
+            Ok(frame) => source.take(frame).await,
             Err(end) => Err(end),
         };
         match taken {

@@ -72,19 +72,18 @@ pub(crate) struct LogQuota(Mutex<BTreeMap<(PeerId, Origin), Buckets>>);
 
 impl LogQuota {
     /// Takes a record of this size from the member's buckets. `now` is the monotonic time.
-    /// `record` is its released part.
     ///
     /// # Errors
     /// [`QuotaUsedUp`] if the member must wait. Nothing is taken then.
     pub(crate) fn take(
         &self,
         member: PeerId,
-        record: Option<&Record>,
+        record: &Record,
         bytes: usize,
         now: Duration,
     ) -> Result<(), QuotaUsedUp> {
         let mut members = self.0.lock();
-        let buckets = members.entry((member, record.map_or(Origin::Host, Origin::of))).or_default();
+        let buckets = members.entry((member, Origin::of(record))).or_default();
         let bytes = u64::try_from(bytes).unwrap_or(u64::MAX);
         let records = buckets.records.max(now) + time_for_records(1);
         let bytes = buckets.bytes.max(now) + time_for_bytes(bytes);
@@ -125,14 +124,14 @@ mod tests {
 
     /// How many records of this size the quota permits at this time.
     fn taken(quota: &LogQuota, bytes: usize, now: Duration) -> usize {
-        (0..5_000).take_while(|_| quota.take(MEMBER, Some(&OWN), bytes, now).is_ok()).count()
+        (0..5_000).take_while(|_| quota.take(MEMBER, &OWN, bytes, now).is_ok()).count()
     }
 
     #[test]
     fn quota_allows_a_burst_and_then_a_steady_rate() {
         let quota = LogQuota::default();
         assert_eq!(taken(&quota, 100, START), 1_000);
-        let refused = quota.take(MEMBER, Some(&OWN), 100, START).unwrap_err();
+        let refused = quota.take(MEMBER, &OWN, 100, START).unwrap_err();
         assert_eq!(refused.after, Duration::from_millis(10));
         let why = "100 records per second and 30 MiB per minute are allowed";
         assert!(refused.to_string().contains(why), "{refused}");
@@ -146,22 +145,22 @@ mod tests {
     fn large_records_are_limited_by_total_size() {
         let quota = LogQuota::default();
         assert_eq!(taken(&quota, 4 << 20, START), 4);
-        let refused = quota.take(MEMBER, Some(&OWN), 4 << 20, START).unwrap_err();
+        let refused = quota.take(MEMBER, &OWN, 4 << 20, START).unwrap_err();
         assert_eq!(refused.after, Duration::from_secs(8));
         assert_eq!(taken(&quota, 4 << 20, START + refused.after), 1);
         // The events of all jobs that one HTTP interface can accept.
         let quota = LogQuota::default();
         let half_seconds = (0..1_000).map(|turn| START + Duration::from_millis(500) * turn);
         for now in half_seconds {
-            assert_eq!(quota.take(MEMBER, Some(&OWN), 256 << 10, now), Ok(()));
+            assert_eq!(quota.take(MEMBER, &OWN, 256 << 10, now), Ok(()));
         }
     }
 
     #[test]
     fn flood_of_alerts_does_not_block_own_reports_or_other_members() {
         let quota = LogQuota::default();
-        while quota.take(MEMBER, Some(&ALERTS), 100_000, START).is_ok() {}
-        assert_eq!(quota.take(MEMBER, Some(&OWN), 100, START), Ok(()));
-        assert_eq!(quota.take(PeerId::from_random(8), Some(&ALERTS), 100, START), Ok(()));
+        while quota.take(MEMBER, &ALERTS, 100_000, START).is_ok() {}
+        assert_eq!(quota.take(MEMBER, &OWN, 100, START), Ok(()));
+        assert_eq!(quota.take(PeerId::from_random(8), &ALERTS, 100, START), Ok(()));
     }
 }

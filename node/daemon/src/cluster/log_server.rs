@@ -1,7 +1,7 @@
 //! Sends the committed log to the hosts that follow this voter. Most members of a large mesh get a slice instead.
 
 use super::{log_follower::LogFollower, raft_status::of_member};
-use consensus::internal::AnyFeedItem;
+use consensus::FeedItem;
 use node_net::FrameSink;
 use node_uplinks::frames::{Frame, Subscription, send_in_parts};
 use protocol::{agent::RaftStatus, codec, types::id::PeerId};
@@ -56,13 +56,13 @@ pub(crate) async fn serve(
         let sent = tokio::select! {
             () = follower.stop.cancelled() => return,
             () = sink.closed() => return,
-            item = feed.next_any() => match item {
-                Some(AnyFeedItem::Committed(position, entry)) => {
+            item = feed.next() => match item {
+                Some(FeedItem::Committed(position, entry)) => {
                     entries += 1;
-                    let frame = node_uplinks::internal::committed(position, entry.map(|entry| *entry));
+                    let frame = Frame::Committed(position, entry);
                     sink.send(&codec::encode(&frame)).await
                 }
-                Some(AnyFeedItem::Snapshot(_, ledger)) => {
+                Some(FeedItem::Snapshot(_, ledger)) => {
                     send_in_parts(&mut sink, &ledger, |part, last| Frame::Snapshot { part, last }).await
                 }
                 None => return,

@@ -8,9 +8,9 @@ use node_api::{
 use node_host::secrets::{MeshSecrets, Secrets};
 use node_net::{Net, StreamKind, identity::PeerKey};
 use protocol::{
+    agent::mesh_secrets::OwnSecret,
     codec,
     document::Document,
-    internal::OwnSecret,
     ledger::Ledger,
     types::{
         document_key::DocumentKey,

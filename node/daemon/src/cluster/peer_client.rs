@@ -4,7 +4,6 @@ use crate::context::Daemon;
 use futures::future::BoxFuture;
 use node_api::{
     Failure,
-    internal::{self, AnyRequest, AnyResponse},
     peer_messages::{PeerRequest, PeerResponse},
 };
 use node_net::{NetError, StreamKind};
@@ -14,26 +13,15 @@ use std::time::Duration;
 /// The answer of an agent that listens, but takes no requests.
 pub(crate) const NOT_READY: &str = "the agent is starting or stopping";
 
-pub(crate) async fn ask(
-    daemon: &Daemon,
-    peer: PeerId,
-    request: &PeerRequest,
-    within: Duration,
-) -> Result<PeerResponse, Failure> {
-    ask_any(daemon, peer, &request.clone().into(), within).await.map(internal::released)
-}
-
-/// Like [`ask`], for a request of any format.
-pub(crate) fn ask_any<'a>(
+pub(crate) fn ask<'a>(
     daemon: &'a Daemon,
     peer: PeerId,
-    request: &'a AnyRequest,
+    request: &'a PeerRequest,
     within: Duration,
-) -> BoxFuture<'a, Result<AnyResponse, Failure>> {
+) -> BoxFuture<'a, Result<PeerResponse, Failure>> {
     Box::pin(async move {
         let format = daemon.agent().ledger().format();
-        internal::check_format(request, format)
-            .map_err(|why| Failure::unavailable(why.to_string()))?;
+        request.check_format(format).map_err(|why| Failure::unavailable(why.to_string()))?;
         let answer =
             daemon.net().request(peer, StreamKind::Forward, &codec::encode(request), within).await;
         let answer = answer.map_err(|error| {

@@ -5,8 +5,8 @@ use crate::context::Daemon;
 use node_api::peer_messages::PeerResponse;
 use protocol::{
     codec,
-    ledger::record_limits::may_forward_any,
-    record::{Author, Record, internal::AnyEntry, operator_command::Action},
+    ledger::record_limits::may_forward,
+    record::{Author, Entry, Record, operator_command::Action},
     types::{id::PeerId, refusal::Refusal},
 };
 use std::time::Duration;
@@ -17,7 +17,7 @@ const ASK_AGAIN: Duration = Duration::from_millis(300);
 pub(crate) async fn propose_for(
     daemon: &Daemon,
     from: PeerId,
-    entry: AnyEntry,
+    entry: Entry,
 ) -> Result<PeerResponse, String> {
     // Refused entries count too, because it takes time to check them.
     if let Err(error) = take_quota(daemon, from, &entry) {
@@ -36,7 +36,7 @@ pub(crate) async fn propose_for(
         return Ok(PeerResponse::Proposed(None, Err(refusal)));
     }
     // Hosts with a slice can't tell whether a budget is free. Their vain requests stay out of the log.
-    if let Some(Record::BudgetRequested { request }) = entry.released_record()
+    if let Record::BudgetRequested { request } = &entry.record
         && daemon.cluster.health.slices.has_slice_for(from)
     {
         let (at, agent) = (daemon.log_now(), daemon.agent());
@@ -46,8 +46,8 @@ pub(crate) async fn propose_for(
         }
     }
     // The leader sets the time, so that no other host's clock affects the log.
-    let entry = AnyEntry { at: daemon.log_now(), ..entry };
-    match daemon.log.consensus.propose_any(entry).await {
+    let entry = Entry { at: daemon.log_now(), ..entry };
+    match daemon.log.consensus.propose(entry).await {
         Ok((position, outcome)) => {
             if let Err(refusal @ (Refusal::Forbidden { .. } | Refusal::NotSigned { .. })) = &outcome
             {
@@ -61,8 +61,8 @@ pub(crate) async fn propose_for(
 }
 
 /// Whether this signed change demotes the only voter, and a spare is about to replace it.
-fn starts_handover(daemon: &Daemon, entry: &AnyEntry) -> bool {
-    let Some(Record::TrustChanged { trust }) = entry.released_record() else { return false };
+fn starts_handover(daemon: &Daemon, entry: &Entry) -> bool {
+    let Record::TrustChanged { trust } = &entry.record else { return false };
     let (now, mut agent) = (daemon.now(), daemon.agent());
     // An old version could be replayed.
     let is_valid =
@@ -71,20 +71,20 @@ fn starts_handover(daemon: &Daemon, entry: &AnyEntry) -> bool {
 }
 
 /// The leader itself has no quota. Another host only passes the sender on to the leader.
-fn take_quota(daemon: &Daemon, from: PeerId, entry: &AnyEntry) -> Result<(), QuotaUsedUp> {
+fn take_quota(daemon: &Daemon, from: PeerId, entry: &Entry) -> Result<(), QuotaUsedUp> {
     let leads = daemon.log.consensus.status().borrow().is_leader;
     if from == daemon.me || !leads {
         return Ok(());
     }
     let bytes = codec::encode(entry).len();
-    daemon.log.quota.take(from, entry.released_record(), bytes, daemon.now().mono)
+    daemon.log.quota.take(from, &entry.record, bytes, daemon.now().mono)
 }
 
 /// Refuses what must not even be stored. The ledger checks everything else.
-fn check(daemon: &Daemon, from: PeerId, entry: &AnyEntry) -> Result<(), Refusal> {
-    may_forward_any(from, entry)?;
-    entry.check_format(daemon.agent().ledger().format())?;
-    let Some(record) = entry.released_record() else { return Ok(()) };
+fn check(daemon: &Daemon, from: PeerId, entry: &Entry) -> Result<(), Refusal> {
+    may_forward(from, entry)?;
+    entry.record.check_format(daemon.agent().ledger().format())?;
+    let record = &entry.record;
     daemon.agent().ledger().check_readable(record)?;
     if record.author() == Author::Operators {
         // The agent is not locked while large documents are verified.

@@ -5,11 +5,10 @@ use super::{
     admission, confirmation, evidence_reading, evidence_replication, propose::propose_for,
     voter_search,
 };
-use crate::checks::service_pages;
 use crate::{
     audit,
     changes::diagnoses,
-    checks::{neighbors, surveys},
+    checks::{neighbors, service_pages, surveys},
     context::Daemon,
     notifications::couriers,
     recovery::{epoch_watch, old_copy},
@@ -17,13 +16,13 @@ use crate::{
 };
 use futures::future::BoxFuture;
 use node_api::{
-    internal::{AnyRequest, AnyResponse, NewRequest, NewResponse, ReadLogResponse, SocketRequest},
+    peer_fields::{ReadLogResponse, SocketRequest},
     peer_messages::{PeerRequest, PeerResponse},
 };
 use node_net::JoinBinding;
 use protocol::{
     agent::Input,
-    internal::{AnyEntry, Envelope},
+    record::Entry,
     types::{
         health_report::SignedReport,
         id::{IncidentId, PeerId},
@@ -34,82 +33,22 @@ use protocol::{
 pub(crate) fn answer_ask(
     daemon: &Daemon,
     from: PeerId,
-    ask: AnyRequest,
-) -> BoxFuture<'_, Result<AnyResponse, String>> {
-    Box::pin(async move {
-        Ok(match ask {
-            Envelope::Released(ask) => answer_released(daemon, from, ask).await?.into(),
-            Envelope::New(NewRequest::Propose(entry)) => propose(daemon, from, entry).await?.into(),
-            Envelope::New(NewRequest::ProposeFor(member, entry)) => {
-                propose_for(daemon, member, entry).await?.into()
-            }
-            Envelope::New(NewRequest::Connect(request)) => Envelope::New(NewResponse::Connect(
-                neighbors::connect(daemon, from, &request).await?,
-            )),
-            Envelope::New(NewRequest::Deliver(request)) => Envelope::New(NewResponse::Deliver(
-                Box::pin(couriers::deliver(daemon, *request)).await?,
-            )),
-            Envelope::New(NewRequest::Diagnose(request)) => {
-                let diagnosis = match request.client {
-                    Some(client) => {
-                        Box::pin(crate::changes::backends::answer(daemon, from, client)).await?
-                    }
-                    None => Box::pin(diagnoses::own(daemon, IncidentId(request.incident))).await?,
-                };
-                Envelope::New(NewResponse::Diagnose(diagnosis))
-            }
-            Envelope::New(NewRequest::Inviting(_)) => {
-                crate::control::phone_address::open_if_listed(daemon)?;
-                PeerResponse::Heard.into()
-            }
-            Envelope::New(NewRequest::Compare(request)) => Envelope::New(NewResponse::Compare(
-                Box::pin(crate::changes::healthy_peer::answer(daemon, request)).await?,
-            )),
-            Envelope::New(NewRequest::TakeTurn(request)) => {
-                let (now, leader) = (daemon.now(), daemon.raft_status().leader);
-                let turn = daemon.agent().take_turn(now, from, request);
-                turn.map_or(PeerResponse::NotLeader(leader).into(), |it| {
-                    Envelope::New(NewResponse::Turn(it))
-                })
-            }
-            Envelope::New(NewRequest::Describe(request)) => {
-                let found = Box::pin(service_pages::own_description(daemon, &request.service));
-                Envelope::New(NewResponse::Describe(Box::new(found.await?)))
-            }
-            Envelope::New(NewRequest::ReadLog(request)) => {
-                let signed = request.signed.ok_or("the request for a log is not signed")?;
-                let logs = Box::pin(service_pages::hand_out_log(daemon, from, &signed)).await;
-                let logs = logs.map_err(|failure| failure.message)?;
-                Envelope::New(NewResponse::ReadLog(ReadLogResponse { logs }))
-            }
-            Envelope::New(NewRequest::Socket(SocketRequest { host, port, is_http })) => {
-                crate::steps::local_pause::tell_checks(daemon);
-                let state =
-                    node_host::checks::socket_state(&daemon.host.facts, host, port, is_http);
-                Envelope::New(NewResponse::Socket(Box::pin(state).await?))
-            }
-            Envelope::New(NewRequest::Survey(request)) => {
-                Envelope::New(NewResponse::Survey(Box::pin(surveys::own(daemon, &request)).await?))
-            }
-        })
-    })
+    ask: PeerRequest,
+) -> BoxFuture<'_, Result<PeerResponse, String>> {
+    Box::pin(answer(daemon, from, ask))
 }
 
-async fn propose(daemon: &Daemon, from: PeerId, entry: AnyEntry) -> Result<PeerResponse, String> {
+async fn propose(daemon: &Daemon, from: PeerId, entry: Entry) -> Result<PeerResponse, String> {
     if daemon.cluster.health.slices.has_slice_for(from) {
         return Ok(super::leader_client::relay(daemon, from, entry).await);
     }
     propose_for(daemon, from, entry).await
 }
 
-async fn answer_released(
-    daemon: &Daemon,
-    from: PeerId,
-    ask: PeerRequest,
-) -> Result<PeerResponse, String> {
+async fn answer(daemon: &Daemon, from: PeerId, ask: PeerRequest) -> Result<PeerResponse, String> {
     match ask {
-        PeerRequest::Propose(entry) => propose(daemon, from, entry.into()).await,
-        PeerRequest::ProposeFor(member, entry) => propose_for(daemon, member, entry.into()).await,
+        PeerRequest::Propose(entry) => propose(daemon, from, entry).await,
+        PeerRequest::ProposeFor(member, entry) => propose_for(daemon, member, entry).await,
         PeerRequest::Hear(report) => {
             // Decoding checks the size, before the report waits in the queue of the agent.
             let report =
@@ -222,5 +161,52 @@ async fn answer_released(
         }
         PeerRequest::NewestStart => Ok(old_copy::newest_start(&daemon.old_copy_check(), from)),
         PeerRequest::Confirm(asked) => Ok(confirmation::answer(daemon, from, &asked).await),
+        PeerRequest::Connect(request) => {
+            neighbors::connect(daemon, from, &request).await.map(PeerResponse::Connect)
+        }
+        PeerRequest::Deliver(request) => {
+            Box::pin(couriers::deliver(daemon, *request)).await.map(PeerResponse::Deliver)
+        }
+        PeerRequest::Diagnose(request) => {
+            let diagnosis = match request.client {
+                Some(client) => {
+                    Box::pin(crate::changes::backends::answer(daemon, from, client)).await?
+                }
+                None => Box::pin(diagnoses::own(daemon, IncidentId(request.incident))).await?,
+            };
+            Ok(PeerResponse::Diagnose(diagnosis))
+        }
+        PeerRequest::Inviting(_) => {
+            crate::control::phone_address::open_if_listed(daemon)?;
+            Ok(PeerResponse::Heard)
+        }
+        PeerRequest::Compare(request) => {
+            Box::pin(crate::changes::healthy_peer::answer(daemon, request))
+                .await
+                .map(PeerResponse::Compare)
+        }
+        PeerRequest::TakeTurn(request) => {
+            let (now, leader) = (daemon.now(), daemon.raft_status().leader);
+            let turn = daemon.agent().take_turn(now, from, request);
+            Ok(turn.map_or(PeerResponse::NotLeader(leader), PeerResponse::Turn))
+        }
+        PeerRequest::Describe(request) => {
+            let found = Box::pin(service_pages::own_description(daemon, &request.service));
+            Ok(PeerResponse::Describe(Box::new(found.await?)))
+        }
+        PeerRequest::ReadLog(request) => {
+            let signed = request.signed.ok_or("the request for a log is not signed")?;
+            let logs = Box::pin(service_pages::hand_out_log(daemon, from, &signed)).await;
+            let logs = logs.map_err(|failure| failure.message)?;
+            Ok(PeerResponse::ReadLog(ReadLogResponse { logs }))
+        }
+        PeerRequest::Socket(SocketRequest { host, port, is_http }) => {
+            crate::steps::local_pause::tell_checks(daemon);
+            let state = node_host::checks::socket_state(&daemon.host.facts, host, port, is_http);
+            Box::pin(state).await.map(PeerResponse::Socket)
+        }
+        PeerRequest::Survey(request) => {
+            Box::pin(surveys::own(daemon, &request)).await.map(PeerResponse::Survey)
+        }
     }
 }

@@ -6,7 +6,6 @@ use crate::{context::Daemon, control::remote_access, recovery::old_copy};
 use async_trait::async_trait;
 use node_api::{
     access::{Listed, Who},
-    internal::AnyRequest,
     peer_messages::{Lookup, PeerRequest},
 };
 use node_net::{Contact, FrameSink, Handler, JoinBinding, StreamKind, epoch_tag};
@@ -63,7 +62,7 @@ impl Handler for PeerRequestHandler {
             }
             StreamKind::Forward => {
                 let ask =
-                    codec::decode::<AnyRequest>(request).map_err(|error| error.to_string())?;
+                    codec::decode::<PeerRequest>(request).map_err(|error| error.to_string())?;
                 authorize(&daemon, from, &ask)?;
                 Ok(codec::encode(&answer_ask(&daemon, from, ask).await?))
             }

@@ -157,7 +157,7 @@ pub(crate) fn carry_out(
                 let hosts = daemon.discovery().ask_all(programs, true).await;
                 let surveys = Box::pin(crate::checks::surveys::for_discovery(daemon)).await;
                 let mut answer = views::envelope::list(hosts);
-                node_api::internal::add_surveys(&mut answer, &surveys);
+                views::coverage::add_surveys(&mut answer, &surveys);
                 Ok(answer)
             }
             Request::PauseHost { pause } => crate::steps::local_pause::set(daemon, pause).await,

@@ -11,22 +11,25 @@ use async_trait::async_trait;
 use node_api::{
     Failure,
     forward_error::ForwardError,
-    internal::{LogEnd, ServiceAnswers},
     peer_messages::{PeerRequest, PeerResponse},
     requests::Acceptance,
-    views::{EvidenceTextView, StepOutputView, discovery::FoundService},
+    views::{
+        EvidenceTextView, StepOutputView,
+        discovery::FoundService,
+        service::{LogEnd, ServiceAnswers},
+    },
 };
 use node_http::{
     backend::{Backend, Fetched},
-    internal::ServiceHosts,
+    service_hosts::ServiceHosts,
 };
 use protocol::{
     agent::{Agent, RaftStatus},
     history::{Excerpt, Period},
-    internal::SignedLogRequest,
     ledger::outcome::Outcome,
     record::{
-        Entry, Position, Record, check_request::SignedCheckRequest, operator_command::SignedOrder,
+        Entry, Position, Record, check_request::SignedCheckRequest, log_request::SignedLogRequest,
+        operator_command::SignedOrder,
     },
     types::{
         id::{IncidentId, Name, PeerId},

@@ -1,10 +1,9 @@
 //! Keeps the address for phones open while the mesh has an invited browser, or an invitation is open.
 
 use crate::{cluster::peer_client, context::Daemon};
-use node_api::internal::{InvitingRequest, NewRequest};
-use node_http::{Files, internal::serve_phones};
+use node_api::{peer_fields::InvitingRequest, peer_messages::PeerRequest};
+use node_http::{Files, web::phones::serve_phones};
 use node_setup::phone_address::{PORT, PhoneFiles, url_of};
-use protocol::internal::Envelope;
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 const LOOK_EVERY: Duration = Duration::from_secs(10);
@@ -16,8 +15,8 @@ pub(crate) fn tell_voters(daemon: &Arc<Daemon>) {
     for voter in daemon.raft_status().voters.into_keys().filter(|voter| *voter != daemon.me) {
         let own = Arc::clone(daemon);
         daemon.shutdown.work.spawn(async move {
-            let request = Envelope::New(NewRequest::Inviting(InvitingRequest {}));
-            if let Err(why) = peer_client::ask_any(&own, voter, &request, TELL_WITHIN).await {
+            let request = PeerRequest::Inviting(InvitingRequest {});
+            if let Err(why) = peer_client::ask(&own, voter, &request, TELL_WITHIN).await {
                 tracing::debug!(%why, "a voter has not opened its address for phones");
             }
         });

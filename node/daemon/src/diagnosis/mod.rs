@@ -46,7 +46,7 @@ async fn recipe_versions(daemon: &Daemon) -> Option<Finding> {
     let format = daemon.agent().ledger().format();
     let compare = move || {
         let mut recipes = node_recipes::load(None)?;
-        node_recipes::internal::fit_format(&mut recipes, format.0)?;
+        node_recipes::fit_format(&mut recipes, format.0)?;
         Ok::<_, node_recipes::RecipeError>(old_recipes::note_on_versions(recipes, &signed))
     };
     let failed = |why: String| {

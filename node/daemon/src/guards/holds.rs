@@ -4,8 +4,8 @@ use super::trial::{LOOK_EVERY, has_served, tell_leader, unloaded, unwell_checks}
 use crate::context::Daemon;
 use node_api::views::holds::HoldRow;
 use node_disk::blocking::run_blocking;
-use node_host::changes::updates::{self, internal::has_at_least};
-use protocol::{agent::leader::update_turns::TurnRequest, ledger::internal::PackageHold};
+use node_host::changes::updates::{self, has_at_least};
+use protocol::{agent::leader::update_turns::TurnRequest, ledger::package_holds::PackageHold};
 use std::{io, sync::Arc};
 
 pub(super) fn own_holds(daemon: &Daemon) -> Vec<HoldRow> {
@@ -21,7 +21,7 @@ pub(crate) async fn follow_holds(daemon: Arc<Daemon>) {
         let held = if goes_on { HoldRow::versions(&own_holds(&daemon)) } else { Vec::new() };
         if held != known {
             known.clone_from(&held);
-            if let Err(error) = run_blocking(move || updates::exclude(&held))
+            if let Err(error) = run_blocking(move || updates::exclude(&held, &[]))
                 .await
                 .map_err(io::Error::other)
                 .flatten()

@@ -3,16 +3,15 @@
 use super::lockout_report::{self, Ending};
 use crate::{checks::neighbors, cluster::peer_client, context::Daemon, storage::saved_state};
 use futures::future::join_all;
-use node_api::{internal::ConnectRequest, peer_messages::PeerRequest};
+use node_api::{peer_fields::ConnectRequest, peer_messages::PeerRequest};
 use node_disk::blocking::run_blocking;
 use node_host::{
     lockout::{
-        self, Contact, Contacts, Lockout, Look, Network, News, Watch,
-        internal::{device_kinds, has_ipsets},
+        self, Contact, Contacts, Lockout, Look, Network, News, Watch, device_kinds, has_ipsets,
     },
     services::uptime,
 };
-use protocol::{internal::Guard, types::id::PeerId};
+use protocol::{document::spec::guard::Guard, types::id::PeerId};
 use std::{sync::Arc, time::Duration};
 
 const TICK: Duration = Duration::from_secs(5);

@@ -2,7 +2,7 @@
 
 use super::settling;
 use crate::{cluster::leader_client, context::Daemon};
-use node_api::internal::{NewRequest, NewResponse};
+use node_api::peer_messages::{PeerRequest, PeerResponse};
 use node_disk::blocking::run_blocking;
 use node_host::changes::{Store, updates};
 use protocol::{
@@ -10,9 +10,8 @@ use protocol::{
         checks::settling::Settled,
         leader::update_turns::{Turn, TurnRequest},
     },
-    internal::{Envelope, Packages},
-    record::internal::Unloaded,
-    types::internal::numbered::Numbered,
+    record::updates::Unloaded,
+    types::{numbered::Numbered, shared_change::Packages},
 };
 use std::{collections::BTreeSet, time::Duration};
 
@@ -42,15 +41,15 @@ pub(super) async fn has_served(daemon: &Daemon, except: BTreeSet<String>) -> boo
 /// If that is not known, the host as a whole has loaded nothing.
 pub(super) async fn unloaded(daemon: &Daemon, packages: &Packages) -> Unloaded {
     let (store, installed) = (Store::of(&daemon.data), packages.clone());
-    let found = run_blocking(move || updates::internal::unloaded(&store, &installed)).await;
+    let found = run_blocking(move || updates::unloaded(&store, &installed)).await;
     found.unwrap_or_else(|_stopped| packages.keys().map(|it| (it.clone(), String::new())).collect())
 }
 
 pub(super) async fn tell_leader(daemon: &Daemon, request: TurnRequest) -> Option<Turn> {
     let request = request.limited_to(daemon.agent().ledger().format());
-    let request = Envelope::New(NewRequest::TakeTurn(request));
-    match leader_client::ask_leader_any(daemon, &request, LEADER_WITHIN).await {
-        Ok(Envelope::New(NewResponse::Turn(turn))) => Some(turn),
+    let request = PeerRequest::TakeTurn(request);
+    match leader_client::ask_leader(daemon, &request, LEADER_WITHIN).await {
+        Ok(PeerResponse::Turn(turn)) => Some(turn),
         other => {
             tracing::info!(error = ?other.err(), "no leader gives this update a turn");
             None

@@ -11,9 +11,9 @@ use node_disk::blocking::run_blocking;
 use node_host::changes::updates;
 use protocol::{
     agent::leader::update_turns::{Turn, TurnRequest, UpdateStage},
-    internal::{Guard, Packages},
-    record::internal::Unloaded,
-    types::{internal::since, numbered, time::Timestamp},
+    document::spec::guard::Guard,
+    record::updates::Unloaded,
+    types::{numbered, shared_change::Packages, since, time::Timestamp},
 };
 use serde::Serialize;
 use std::{
@@ -151,8 +151,7 @@ async fn wait_for_turn(daemon: &Daemon, update: &mut Update) {
         for (name, service, host) in turn.iter().flat_map(|it| &it.unproven) {
             let Some(version) = update.packages.get(name) else { continue };
             let since = *left_out.entry((name.clone(), version.clone())).or_insert(at);
-            let waits = (since..since.plus(LEFT_OUT_FOR)).contains(&at)
-                && updates::internal::can_leave_out();
+            let waits = (since..since.plus(LEFT_OUT_FOR)).contains(&at) && updates::has_apt();
             let end = if waits { "so it is left out today" } else { "and it is installed anyway" };
             sentences.insert(name.clone(), format!("can't tell whether {name} {version} works, {end}: {service} has not been restarted with it on {host}"));
             packages.extend(waits.then(|| name.clone()));
@@ -275,7 +274,7 @@ pub(crate) async fn prove_later(daemon: Arc<Daemon>) {
             let unloaded = &unloaded(&daemon, &waiting).await & &known.unloaded;
             // An admin may have cured the service with the earlier version.
             let is_installed = run_blocking(move || {
-                waiting.iter().all(|(name, it)| updates::internal::has_at_least(name, it))
+                waiting.iter().all(|(name, it)| updates::has_at_least(name, it))
             });
             if unloaded != known.unloaded
                 && has_served(&daemon, known.unwell.clone()).await

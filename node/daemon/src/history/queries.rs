@@ -5,13 +5,13 @@ use crate::{cluster::peer_client, context::Daemon};
 use futures::StreamExt;
 use node_api::{
     Answer, Exit, Failure,
-    internal::main_checks,
     peer_messages::{PeerRequest, PeerResponse},
     queries::json,
     views::{
         SCHEMA,
         check_history::{self, Availability, CheckHistoryView, HostHistory},
         find_peer,
+        service_names::main_checks,
     },
 };
 use node_disk::blocking::run_blocking;

@@ -36,7 +36,7 @@ pub(super) struct Connection {
 impl Connection {
     /// `address` is `HOST:PORT`.
     pub(super) async fn open(address: &str, tls: Option<&Tls>) -> Result<Self, Fault> {
-        let tcp = TcpStream::connect(&node_net::internal::lookup(address).await?[..]).await?;
+        let tcp = TcpStream::connect(&node_net::lookup(address).await?[..]).await?;
         tcp.set_nodelay(true)?;
         let socket: Box<dyn Socket> = match tls {
             None => Box::new(tcp),

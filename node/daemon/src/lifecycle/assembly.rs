@@ -32,8 +32,7 @@ use node_setup::{
 };
 use parking_lot::Mutex;
 use protocol::{
-    agent::{Agent, AgentConfig, RaftStatus, alarms::state::Alarm},
-    internal::AnyInput,
+    agent::{Agent, AgentConfig, Input, RaftStatus, alarms::state::Alarm},
     ledger::Ledger,
     types::id::PeerId,
 };
@@ -56,7 +55,7 @@ pub(crate) async fn assemble(
     config: &Config,
     data: &Path,
     test_hooks: TestHooks,
-) -> anyhow::Result<(Arc<Daemon>, mpsc::Receiver<AnyInput>)> {
+) -> anyhow::Result<(Arc<Daemon>, mpsc::Receiver<Input>)> {
     let key = PeerKey::load(&data_dir::host_key_path(data))?
         .context("this host is in no mesh: run `hearten up --service` first")?;
     switch::finish(data, key.peer())?;
@@ -155,7 +154,7 @@ pub(crate) async fn assemble(
     let http = HttpClient::new()?;
     let (clock, stop, trust) =
         (Clock::start(), CancellationToken::new(), Arc::new(PinnedTrust::new(trust)));
-    let agent = SharedAgent::with_any_inputs(agent, clock.clone(), inputs);
+    let agent = SharedAgent::new(agent, clock.clone(), inputs);
     let problems = Problems::new(consensus.clone());
     let raft = RaftView { me, consensus: consensus.clone(), followed: watch::Sender::new(known) };
     let uplink = Uplink::new(agent.clone(), clock.clone(), net.clone(), slice);

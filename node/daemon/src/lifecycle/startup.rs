@@ -51,7 +51,7 @@ pub fn run(data: &Path) -> anyhow::Result<()> {
         std::env::var_os("HEARTEN_COMPAT").is_none_or(|value| value != "1"),
         "HEARTEN_COMPAT=1 is no longer supported: adapt your steps and webhooks as `hearten help changelog` says, and remove the variable"
     );
-    node_host::internal::raise_priority();
+    node_host::process::priority::raise_priority();
     // One thread handles all network I/O. A second one would wake up with every other packet, which
     // costs an idle host more than it saves. Long computations and blocking calls run in their own
     // threads.
@@ -158,7 +158,7 @@ impl Running {
     /// yet.
     pub async fn begin(data: &Path, test_hooks: TestHooks) -> anyhow::Result<Self> {
         let lock = DataDir::open(data)?;
-        node_setup::internal::review_old_marker(data, || old_copy::address_in_log(data))?;
+        node_setup::false_clone::review_old_marker(data, || old_copy::address_in_log(data))?;
         departure_marker::is_none(data)?;
         let config = Config::load(data)?;
         let (daemon, inputs) = assemble(&config, data, test_hooks).await?;
@@ -247,7 +247,7 @@ impl Running {
                 Arc::clone(&backend),
                 address,
                 node_http::integrations::routes::routes()
-                    .merge(node_http::internal::web_routes(&backend, Arc::<Daemon>::clone(daemon))),
+                    .merge(node_http::web::routes::routes(&backend, Arc::<Daemon>::clone(daemon))),
                 node_http::web::routes::error_page,
             ));
         }

@@ -2,12 +2,14 @@
 
 use super::delivery;
 use crate::{cluster::peer_client, context::Daemon};
-use node_api::internal::{DeliverRequest, DeliverResponse, NewRequest, NewResponse};
+use node_api::{
+    peer_fields::{DeliverRequest, DeliverResponse},
+    peer_messages::{PeerRequest, PeerResponse},
+};
 use node_host::notifiers::{Destination, destination};
 use protocol::{
     agent::{DeliveryError, Notification, OtherNotice, RetryAfter},
     document::{Channel, Notifier},
-    internal::Envelope,
     types::id::IncidentId,
 };
 use std::time::Duration;
@@ -30,17 +32,17 @@ pub(crate) async fn send(
     if couriers.is_empty() || !has_no_way(daemon, notifier, message).await {
         return Err(error);
     }
-    let request = Envelope::New(NewRequest::Deliver(Box::new(request_for(message.clone()))));
+    let request = PeerRequest::Deliver(Box::new(request_for(message.clone())));
     for courier in couriers {
         let host = daemon.agent().ledger().roster().name(courier);
-        match peer_client::ask_any(daemon, courier, &request, ANSWER_WITHIN).await {
-            Ok(Envelope::New(NewResponse::Deliver(answer))) if answer.is_delivered => {
+        match peer_client::ask(daemon, courier, &request, ANSWER_WITHIN).await {
+            Ok(PeerResponse::Deliver(answer)) if answer.is_delivered => {
                 // Another host can send anything, and the text goes into the log.
                 let detail: String =
                     answer.detail.chars().filter(|c| !c.is_control()).take(160).collect();
                 return Ok(format!("sent by {host}: {detail}"));
             }
-            Ok(Envelope::New(NewResponse::Deliver(answer))) => {
+            Ok(PeerResponse::Deliver(answer)) => {
                 tracing::info!(host, why = ?answer.detail, "another host could not deliver a notification either");
                 error.perhaps |= answer.may_be_delivered;
             }

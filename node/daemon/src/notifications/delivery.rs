@@ -19,8 +19,7 @@ pub(crate) async fn notify(
     let (http, secrets) = (&daemon.host.http, &daemon.host.secrets);
     let notifier = daemon.agent().context().notifier_spec(notifier);
     let sent =
-        notify::send_spec(http, secrets, &notifier, message, &daemon.shutdown.cancel_commands)
-            .await;
+        notify::send(http, secrets, &notifier, message, &daemon.shutdown.cancel_commands).await;
     // Answers of servers and programs go into the log, so secrets must be masked.
     let mask = secrets.mask();
     sent.map(|text| mask.redact(&text).into())

@@ -3,19 +3,24 @@
 use super::step_error::StepError;
 use crate::{changes::diagnoses, checks::check_runner, context::Daemon};
 use node_host::{
-    changes::Explanation,
+    changes::{Explanation, leftovers::move_aside},
     checks::forget_page_errors,
-    internal::{has_served_since, memory_hog, move_aside},
-    services::uptime,
+    services::{healing::has_served_since, largest::memory_hog, uptime},
 };
 use protocol::{
     agent::{WorkOrder, output::Variables},
-    document::spec::{CheckSpec, ProbeSpec},
-    internal::{RepairClaim, RepairKind, SharedCause, StandingApproval},
+    document::{
+        parse::standing_approval::StandingApproval,
+        spec::{CheckSpec, ProbeSpec},
+    },
     record::Trigger,
-    types::verdict::Verdict,
+    types::{
+        healing::{RepairClaim, RepairKind},
+        report::SharedCause,
+        verdict::Verdict,
+    },
 };
-use protocol_watch::internal::TargetKind;
+use protocol_watch::TargetKind;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -67,7 +72,7 @@ pub(super) async fn move_leftover(
 /// Ends when the check passes or the service has a client, so that a slow start wakes no one.
 pub(super) async fn await_start(daemon: &Daemon, (check, variables): &Check, name: &str) {
     let (facts, began, deadline) = (&daemon.host.facts, uptime(), Instant::now() + STARTS_WITHIN);
-    forget_page_errors(facts, check).await;
+    forget_page_errors(facts, check);
     facts.forget();
     let waiting = async {
         while !has_served_since(facts, name, began)

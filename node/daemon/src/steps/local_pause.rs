@@ -10,7 +10,7 @@ use node_host::system::package_managers::{PackageManager, RUNS_AT_MOST};
 use protocol::{
     agent::Input,
     record::pause::{Pause, PauseSource},
-    types::{internal::since, time::Timestamp},
+    types::{since, time::Timestamp},
 };
 use serde_json::{Value, json};
 use std::{io, path::Path, sync::Arc, time::Duration};
@@ -44,7 +44,6 @@ pub fn save(data: &Path, pause: &Pause) -> io::Result<()> {
 }
 
 /// Likewise, for a pause that may also hold messages.
-#[doc(hidden)]
 pub fn save_with(data: &Path, pause: &Pause, is_quiet: bool) -> io::Result<()> {
     let saved: Saved = Some((pause.clone(), Clock::start().wall()));
     if pause.source == PauseSource::Manual {
@@ -67,7 +66,6 @@ pub(super) fn manual_pause(data: &Path) -> Option<(Pause, bool, Timestamp)> {
 }
 
 /// Whether a quiet pause is in effect.
-#[doc(hidden)]
 pub fn holds_messages(data: &Path) -> bool {
     quiet_pause(data).is_some_and(|(pause, began)| Clock::start().wall().since(began) < pause.lasts)
 }

@@ -5,7 +5,7 @@ use node_disk::{
     blocking::run_blocking,
     durable_file::{seal, write_essential},
 };
-use protocol::internal::LocalStart;
+use protocol::record::local_start::LocalStart;
 
 const FILE: &str = "local-starts";
 

@@ -10,7 +10,7 @@
 mod healing;
 pub mod local_pause;
 pub(crate) mod local_starts;
-pub(crate) mod pause_holders;
+pub mod pause_holders;
 pub(crate) mod replacement_token;
 pub(crate) mod run_plugin;
 pub(crate) mod run_step;

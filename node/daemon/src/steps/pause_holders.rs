@@ -5,14 +5,16 @@ use crate::{context::Daemon, storage::saved_state};
 use node_agent::clock::Clock;
 use node_api::{
     Exit, Failure,
-    internal::ChangedPause,
+    host_requests::ChangedPause,
     views::{PausedView, envelope::read},
 };
 use node_disk::blocking::run_blocking;
-use node_host::internal::still_runs;
+use node_host::system::ancestors::still_runs;
 use protocol::{
-    agent::Input,
-    internal::{PauseChange, PauseHolders},
+    agent::{
+        Input,
+        local_pause::holders::{PauseChange, PauseHolders},
+    },
     record::pause::Pause,
 };
 use std::{io, path::Path, time::Duration};
@@ -100,7 +102,7 @@ pub(crate) fn end_quiet_in_time(daemon: &Daemon) {
 mod tests {
     use super::*;
     use protocol::{
-        internal::{PauseCaller, ProcessId},
+        agent::local_pause::holders::{PauseCaller, ProcessId},
         record::pause::PauseSource,
     };
 

@@ -3,7 +3,7 @@
 use crate::context::Daemon;
 use node_host::{
     environment::Environment,
-    plugins::{Answer, PhaseRun, phase::Phase, run_masked},
+    plugins::{Answer, PhaseRun, phase::Phase, run_phase},
     process::ExitReason,
 };
 use protocol::{
@@ -94,7 +94,7 @@ async fn run(
     timeout: Duration,
 ) -> PhaseRun {
     let mask = daemon.host.secrets.mask();
-    run_masked(
+    run_phase(
         phase,
         subject,
         environment,

@@ -9,7 +9,6 @@ use node_host::{
     environment::Environment,
     fence::{self, FenceOrder, likeness::KnownHost, verification::Target},
     http_request,
-    internal::refresh_facts,
     process::watchdog::since_boot,
     ssh,
     steps::{files::AttemptFiles, supervisor::StepOrder},
@@ -20,8 +19,7 @@ use protocol::{
     document::{
         Argument, HttpCall, careful_steps::start_program, command::Command, privileges::StepSecrets,
     },
-    internal::Declined,
-    record::attempt_report::AttemptReport,
+    record::{attempt_report::AttemptReport, declined::Declined},
     service::ServiceStep,
     types::{id::Name, outcome::Outcome, refusal::Refusal},
 };
@@ -45,7 +43,7 @@ pub(crate) async fn execute(daemon: &Daemon, mut order: WorkOrder) -> Option<Inp
     };
     // The check that verifies the step must not use facts from before it.
     if Declined::parse(&report.output).is_some() {
-        refresh_facts(&daemon.host.facts);
+        daemon.host.facts.refresh();
     } else {
         daemon.host.facts.forget();
     }
@@ -127,7 +125,7 @@ async fn carry_out(daemon: &Daemon, order: &WorkOrder) -> Result<Option<AttemptR
             let own = daemon.agent().signed_check(&stored.name).map(|(check, _)| check);
             let check = own
                 .ok()
-                .filter(|own| own.to_released() == **stored)
+                .filter(|own| own.to_stored() == **stored)
                 .unwrap_or_else(|| stored.to_spec());
             run_plugin::heal(daemon, &check, environment, timeout).await
         }
@@ -231,7 +229,7 @@ async fn request_within(
     let stopped = "it is unknown whether the request was executed: the agent stopped";
     let calling = async {
         if is_repeatable_reboot(daemon, order) {
-            node_host::internal::call_patiently(&http, request, environment, timeout).await
+            http_request::call_patiently(&http, request, environment, timeout).await
         } else {
             http_request::call(&http, request, environment, timeout).await
         }

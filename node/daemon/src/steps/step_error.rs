@@ -1,6 +1,6 @@
 //! Why a step of `hearten repair` has not succeeded.
 
-use protocol::{internal::Declined, types::outcome::Outcome};
+use protocol::{record::declined::Declined, types::outcome::Outcome};
 use std::fmt::Display;
 
 #[derive(Debug)]

@@ -66,7 +66,7 @@ pub(crate) fn load(data: &Path) -> Ledger {
             }
             match entry {
                 // A refusal is a result like any other.
-                Some(entry) => drop(ledger.apply_any(position, &entry)),
+                Some(entry) => drop(ledger.apply(position, &entry)),
                 None => ledger.skip(position),
             }
         }

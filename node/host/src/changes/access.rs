@@ -3,8 +3,8 @@
 //! Such a user can replace a folder with a link at any moment. With that user's rights, the link leads nowhere new.
 
 use super::attributes::has_acl;
-use node_net::internal::run_within;
-use protocol_changes::internal::UNDO_UNIT;
+use node_net::run_within;
+use protocol_changes::UNDO_UNIT;
 use rustix::{
     fs::{Mode, OFlags},
     process::{Gid, Uid, geteuid},

@@ -2,7 +2,7 @@
 
 use super::access::name_in;
 use crate::{managers::programs, services::members, system::processes};
-use protocol_changes::{Service, Services, internal::Author};
+use protocol_changes::{Author, Service, Services};
 use std::path::Path;
 
 const ANCESTORS_MAX: usize = 8;

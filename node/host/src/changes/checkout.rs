@@ -8,10 +8,7 @@ use super::{
     identity,
     store::hash_of,
 };
-use protocol_changes::{
-    Kind, State, Undo,
-    internal::{Operation, Plan},
-};
+use protocol_changes::{Kind, Operation, Plan, State, Undo};
 use std::{
     collections::BTreeSet,
     io,

@@ -13,7 +13,7 @@ use crate::{
     system::filesystems,
 };
 use node_disk::durable_file::create_private_dir;
-use protocol_changes::internal::{Operation, Plan};
+use protocol_changes::{Operation, Plan};
 use std::{
     collections::BTreeSet,
     fs,

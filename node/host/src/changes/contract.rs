@@ -5,10 +5,7 @@ use super::{
     store::{SERVICES, Store, USELESS},
 };
 use crate::system::service_memory::wall_clock;
-use protocol_changes::{
-    Kind, Undo,
-    internal::{Obstacle, Plan, UselessUndos, other_path},
-};
+use protocol_changes::{Kind, Obstacle, Plan, Undo, UselessUndos, other_path};
 use std::io;
 
 /// Computes all that would change or vanish, and fails if anything would be lost. This call blocks.

@@ -9,10 +9,7 @@ use super::{
 };
 use crate::system::Facts;
 use node_disk::blocking::run_blocking;
-use protocol_changes::{
-    History, Services,
-    internal::{Coverage, coverage_of},
-};
+use protocol_changes::{Coverage, History, Services, coverage_of};
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::Path,

@@ -4,7 +4,7 @@ use super::{
     file_kinds::{is_left_out, is_setting},
     identity,
 };
-use protocol_changes::internal::is_code;
+use protocol_changes::is_code;
 use std::{
     collections::BTreeSet,
     fs::{self, Metadata},

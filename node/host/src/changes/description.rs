@@ -11,12 +11,9 @@ use crate::{
 };
 use node_disk::blocking::run_blocking;
 use parking_lot::Mutex;
-use protocol::{
-    internal::Server,
-    types::{internal::since, numbered, time::Timestamp},
-};
+use protocol::types::{numbered, report::Server, since, time::Timestamp};
 use protocol_changes::Service;
-use protocol_watch::internal::Links;
+use protocol_watch::Links;
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,

@@ -6,7 +6,7 @@ use super::{
     owners,
     store::Store,
 };
-use protocol_changes::{Kind, State, Undo, internal::is_recursive};
+use protocol_changes::{Kind, State, Undo, is_recursive};
 use std::{fs::Metadata, os::unix::fs::MetadataExt, path::Path};
 
 const SETUID_AND_SETGID: u32 = 0o6000;

@@ -7,7 +7,7 @@ use nix::{
     sys::fanotify::{EventFFlags, Fanotify, InitFlags, MarkFlags, MaskFlags},
 };
 use parking_lot::Mutex;
-use protocol_changes::internal::TouchKind;
+use protocol_changes::TouchKind;
 use rustix::{
     buffer::spare_capacity,
     event::epoll,

@@ -2,7 +2,7 @@
 
 use super::access;
 use crate::services::open_logs::is_log_path;
-use protocol_changes::internal::has_replaced_password;
+use protocol_changes::has_replaced_password;
 use std::{
     fs::Metadata,
     io::{self, Read},

@@ -9,8 +9,8 @@ use super::{
     store::{HISTORY, Store},
 };
 use crate::system::service_memory::wall_clock;
-use protocol::internal::Risk;
-use protocol_changes::{Failure, History, Service, ServiceNow, Undo, internal::NextStart};
+use protocol::types::risk::Risk;
+use protocol_changes::{Failure, History, NextStart, Service, ServiceNow, Undo};
 use std::{
     collections::{BTreeMap, BTreeSet},
     io,

@@ -12,10 +12,7 @@ use crate::{
     managers::systemd::UnitState,
     services::{listeners::oldest_members, members},
 };
-use protocol_changes::{
-    Scope, Service,
-    internal::{Given, is_code},
-};
+use protocol_changes::{Given, Scope, Service, is_code};
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     fs,

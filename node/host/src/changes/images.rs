@@ -10,10 +10,7 @@ use super::{
 use crate::managers::engines::{
     Container, answers::Details, definition::Definition, service::has_manager,
 };
-use protocol_changes::{
-    State, Undo,
-    internal::{ContainerVersion, Obstacle, Operation, Plan},
-};
+use protocol_changes::{ContainerVersion, Obstacle, Operation, Plan, State, Undo};
 use serde_json::Value;
 use std::{io, path::Path};
 

@@ -4,7 +4,7 @@ use crate::{recording, system::service_memory::wall_clock};
 use parking_lot::Mutex;
 use protocol::types::time::Timestamp;
 use protocol_changes::{Failure, History, Host, Service, Services, State, Undo};
-use protocol_watch::internal::LogText;
+use protocol_watch::LogText;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -150,7 +150,7 @@ mod replay {
     use protocol_changes::{Findings, ServiceNow};
 
     /// The corpus has no answers to these questions.
-    impl protocol_changes::internal::Relations for Answers {
+    impl protocol_changes::Relations for Answers {
         fn has_given_entries_away(&self, _undo: &Undo) -> bool {
             false
         }

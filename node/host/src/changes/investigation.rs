@@ -14,16 +14,16 @@ use crate::{
 };
 use node_disk::blocking::run_blocking;
 use parking_lot::Mutex;
-use protocol::{
-    internal::{EditId, Packages, Server, SharedCause},
-    types::time::Timestamp,
+use protocol::types::{
+    report::{Server, SharedCause},
+    shared_change::{EditId, Packages},
+    time::Timestamp,
 };
-use protocol_changes::internal::HostNames;
 use protocol_changes::{
-    Diagnosis, Failure, History, ServiceNow, Services, Undo,
-    internal::{Basis, findings_with_plans, other_edit},
+    Basis, Diagnosis, Failure, History, HostNames, ServiceNow, Services, Undo, findings_with_plans,
+    other_edit,
 };
-use protocol_watch::internal::{Causes, Leads, LogText, RestartFindings, Search, SiteRoute};
+use protocol_watch::{Causes, Leads, LogText, RestartFindings, Search, SiteRoute};
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},

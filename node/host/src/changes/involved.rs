@@ -20,7 +20,7 @@ use crate::{
 use node_disk::blocking::run_blocking;
 use protocol::service::{End, Exit, Phase};
 use protocol_changes::{Service, ServiceNow};
-use protocol_watch::internal::{LogText, LogTimes, SiteRoute};
+use protocol_watch::{LogText, LogTimes, SiteRoute};
 use std::time::Duration;
 
 pub(super) const INVOLVED_MAX: usize = 10;

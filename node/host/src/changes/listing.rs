@@ -5,10 +5,7 @@ use super::{
     store::{HISTORY, SERVICES, Store},
 };
 use protocol::types::time::Timestamp;
-use protocol_changes::{
-    Change, History, Services,
-    internal::{Event, EventKind},
-};
+use protocol_changes::{Change, Event, EventKind, History, Services};
 use serde::Serialize;
 use std::collections::BTreeMap;
 

@@ -9,8 +9,8 @@ use super::{
 };
 use crate::services::{configuration::changed_at, listeners::oldest_members, members};
 use protocol::{
-    internal::Packages, record::internal::Unloaded,
-    types::internal::shared_change::is_plain_package,
+    record::updates::Unloaded,
+    types::shared_change::{Packages, is_plain_package},
 };
 use protocol_changes::Services;
 use std::{collections::BTreeSet, fs, path::Path};

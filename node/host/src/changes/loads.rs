@@ -21,7 +21,7 @@ use crate::{
 };
 use node_disk::blocking::run_blocking;
 use protocol::types::time::Timestamp;
-use protocol_changes::{Service, Services, Subject, internal::Given};
+use protocol_changes::{Given, Service, Services, Subject};
 use std::{
     collections::BTreeSet,
     path::{Path, PathBuf},

@@ -3,11 +3,8 @@
 use super::{Changes, contract, investigation::Investigation, lookup::Lookup};
 use crate::system::{Facts, service_memory::wall_clock};
 use node_disk::blocking::run_blocking;
-use protocol_changes::{
-    ServiceNow, Undo,
-    internal::{LocalUndo, NoWayBack, Record, UndoRequest},
-};
-use protocol_watch::internal::Times;
+use protocol_changes::{LocalUndo, NoWayBack, Record, ServiceNow, Undo, UndoRequest};
+use protocol_watch::Times;
 use std::{path::PathBuf, sync::Arc};
 
 /// It scans first, so an edit of a second ago counts. The outer error is that of the scan.

@@ -6,7 +6,7 @@ use crate::{
 };
 use protocol::types::time::Timestamp;
 use protocol_changes::{Service, Services};
-use protocol_watch::internal::{LogText, LogTimes};
+use protocol_watch::{LogText, LogTimes};
 use std::{
     collections::{BTreeMap, VecDeque},
     fs,

@@ -6,7 +6,7 @@ use super::{
     store::Store,
 };
 use protocol::types::time::Timestamp;
-use protocol_changes::{Host, Kind, Role, Service, Services, State, Undo, internal::Relations};
+use protocol_changes::{Host, Kind, Relations, Role, Service, Services, State, Undo};
 use std::{collections::BTreeSet, fs, io, path::Path};
 
 /// The store, together with the services of this host.

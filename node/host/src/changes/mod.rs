@@ -32,15 +32,15 @@ mod attributes;
 mod checkout;
 mod compose_files;
 mod container_files;
-pub(crate) mod contract;
-pub(crate) mod coverage;
+pub mod contract;
+pub mod coverage;
 mod deep_files;
-pub(crate) mod description;
+pub mod description;
 mod exact_files;
 mod exhaustion;
 mod fanotify;
 mod file_kinds;
-pub(crate) mod folder;
+pub mod folder;
 mod git;
 pub(crate) mod given;
 mod holders;
@@ -51,17 +51,17 @@ mod incidents;
 pub(crate) mod inputs;
 mod investigation;
 mod involved;
-pub(crate) mod leftovers;
+pub mod leftovers;
 pub mod listing;
 mod loaded_code;
 mod loads;
-pub(crate) mod local_undo;
+pub mod local_undo;
 mod logs;
 mod lookup;
 mod owner_search;
 mod owners;
 mod package_files;
-pub(crate) mod package_keeper;
+pub mod package_keeper;
 pub(crate) mod packages;
 mod recorder;
 mod release_link;
@@ -69,7 +69,7 @@ pub(crate) mod reload;
 mod renames;
 mod replacement;
 mod restore;
-pub(crate) mod risks;
+pub mod risks;
 mod roots;
 mod scan;
 mod service_files;
@@ -87,19 +87,16 @@ pub use folder::WatchedFolder;
 pub use holders::what_fills_disk;
 pub use investigation::{Explanation, Symptom};
 pub use protocol_changes::{
-    Diagnosis, Difference, Undo, comparison,
-    internal::{Basis, HostNames, TimelineEvent, loads_text},
+    Basis, Coverage, Diagnosis, Difference, HostNames, LocalUndo, Outlook, TimelineEvent, Undo,
+    UndoItem, UndoPreview, UndoRequest, comparison, earlier, loads_text,
 };
 pub use store::Store;
+pub use unloaded::unloaded_edit;
 
 use crate::{
     managers::{engines, programs},
-    released::check_times::CheckTimes,
     secrets::{Mask, passwords::KnownPasswords},
-    system::{
-        FRESH, Facts,
-        service_memory::{uptime, wall_clock},
-    },
+    system::{FRESH, Facts, service_memory::wall_clock},
 };
 use given::Runs;
 use host_texts::HostTexts;
@@ -108,15 +105,13 @@ use investigation::Investigation;
 use lookup::Lookup;
 use node_disk::blocking::run_blocking;
 use parking_lot::Mutex;
-use protocol::{
-    internal::Server,
-    types::{
-        id::{IncidentId, Name},
-        time::Timestamp,
-    },
+use protocol::types::{
+    id::{IncidentId, Name},
+    report::Server,
+    time::Timestamp,
 };
 use protocol_changes::{History, Passwords, Role, Services};
-use protocol_watch::internal::Times;
+use protocol_watch::Times;
 use recorder::Recorder;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -134,31 +129,6 @@ pub fn age_of(at: Timestamp) -> Duration {
     wall_clock().since(at)
 }
 
-pub(crate) mod internal {
-    pub use super::unloaded::unloaded_edit;
-
-    /// Call it before people are asked, so that their answer also works after a restart.
-    pub async fn save_explanations(changes: &crate::changes::Changes) -> Result<(), String> {
-        changes.save_incidents().await
-    }
-
-    /// Like `Changes::for_client`. Also returns the service whose change could be undone.
-    pub async fn blamed_by_client(
-        changes: &crate::changes::Changes,
-        facts: &super::Facts,
-        port: Option<u16>,
-        ages: [std::time::Duration; 3],
-        hangs: bool,
-    ) -> Result<(String, Option<String>), String> {
-        let [passed_at, failed_at, since] = ages.map(super::loads::before_now);
-        let times = super::Times { passed_at, failed_at, ..super::Times::default() };
-        let mut investigation = changes.investigation(facts, times).await?;
-        investigation.symptom.hangs = hangs;
-        let runs = changes.runs.lock().clone();
-        investigation.for_client(facts, port, since, &runs).await
-    }
-}
-
 #[derive(Debug)]
 pub struct Changes {
     store: Store,
@@ -166,7 +136,6 @@ pub struct Changes {
     recorder: Arc<tokio::sync::Mutex<Recorder>>,
     texts: tokio::sync::Mutex<HostTexts>,
     incidents: Mutex<Incidents>,
-    check_times: Mutex<CheckTimes>,
     /// Held while the incidents are written.
     saving: Arc<tokio::sync::Mutex<()>>,
     /// A copy of those in the recorder, because neither a check nor a start may wait for a scan.
@@ -194,7 +163,6 @@ impl Changes {
             known_services: recorder.services.clone().into(),
             recorder: Arc::new(recorder.into()),
             incidents: Mutex::new(store.load(INCIDENTS)),
-            check_times: Mutex::default(),
             saving: Arc::default(),
             store,
             private,
@@ -213,7 +181,8 @@ impl Changes {
         self.save_incidents().await
     }
 
-    async fn save_incidents(&self) -> Result<(), String> {
+    /// Call it before people are asked, so that their answer also works after a restart.
+    pub async fn save_incidents(&self) -> Result<(), String> {
         let turn = Arc::clone(&self.saving).lock_owned().await;
         let unsaved = {
             let mut incidents = self.incidents.lock();
@@ -287,22 +256,6 @@ impl Changes {
         self.recorder.lock().await.services.clone()
     }
 
-    /// Release 0.4.0 has this method and the next two. The agent uses its watcher instead.
-    pub fn record_pass(&self, check: &str) {
-        self.check_times.lock().record_pass(check, wall_clock());
-    }
-
-    /// The passes after this time since the boot have only waited for more evidence. They don't make a change good.
-    pub fn correct_last_pass(&self, check: &str, at: Duration) {
-        self.check_times
-            .lock()
-            .correct_last_pass(check, loads::before_now(uptime().saturating_sub(at)));
-    }
-
-    pub fn record_failure(&self, check: &str) {
-        self.check_times.lock().record_failure(check, wall_clock());
-    }
-
     /// With `is_thorough`, it also searches a full disk, which can take two seconds.
     pub async fn investigate(
         &self,
@@ -311,11 +264,9 @@ impl Changes {
         is_thorough: bool,
     ) -> Result<Explanation, String> {
         let check = Name::parse_derived(&symptom.check).ok();
-        let times =
-            check.and_then(|check| facts.services().ask(|it| it.times(&check, wall_clock())));
-        let times = times.unwrap_or_else(|| {
-            self.check_times.lock().record_failure(&symptom.check, wall_clock())
-        });
+        let now = wall_clock();
+        let times = check.and_then(|check| facts.services().ask(|it| it.times(&check, now)));
+        let times = times.unwrap_or(Times { passed_at: now, failed_at: now, ..Times::default() });
         let investigation =
             Investigation { symptom, is_thorough, ..self.investigation(facts, times).await? };
         let sites = crate::sites::all(facts).await;
@@ -336,14 +287,21 @@ impl Changes {
     /// Describes the changes and failures of the services on a port, for a client on another host. It may be empty.
     ///
     /// The ages are those of the client's last pass, of its first failure, and of the oldest change that matters.
+    ///
+    /// Also returns the service whose change could be undone.
     pub async fn for_client(
         &self,
         facts: &Facts,
         port: Option<u16>,
         ages: [Duration; 3],
         hangs: bool,
-    ) -> Result<String, String> {
-        Ok(internal::blamed_by_client(self, facts, port, ages, hangs).await?.0)
+    ) -> Result<(String, Option<String>), String> {
+        let [passed_at, failed_at, since] = ages.map(loads::before_now);
+        let times = Times { passed_at, failed_at, ..Times::default() };
+        let mut investigation = self.investigation(facts, times).await?;
+        investigation.symptom.hangs = hangs;
+        let runs = self.runs.lock().clone();
+        investigation.for_client(facts, port, since, &runs).await
     }
 
     /// Looks at the recorded settings, without secrets. `names` are those of hosts, and their addresses.

@@ -9,10 +9,7 @@ use super::{
 };
 use crate::inventory;
 use data_encoding::HEXLOWER;
-use protocol_changes::{
-    Services,
-    internal::{KeptPackage, PackageDisk},
-};
+use protocol_changes::{KeptPackage, PackageDisk, Services};
 use sha2::{Digest, Sha256};
 use std::{
     collections::BTreeMap,

@@ -3,10 +3,7 @@
 use super::{access::Writer, archives, attributes, host_texts, package_files, store::Store};
 use crate::{inventory, system::package_managers::PackageManager};
 use parking_lot::Mutex;
-use protocol_changes::{
-    Service, Undo,
-    internal::{Operation, Plan},
-};
+use protocol_changes::{Operation, Plan, Service, Undo};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs, io,

@@ -6,10 +6,7 @@ use super::{
     identity,
 };
 use crate::services::{configuration::changed_at, open_logs::is_log_path};
-use protocol_changes::{
-    Undo,
-    internal::{Operation, Plan, is_code},
-};
+use protocol_changes::{Operation, Plan, Undo, is_code};
 use std::{
     collections::BTreeMap,
     fs::{self, Metadata},

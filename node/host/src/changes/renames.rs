@@ -5,7 +5,7 @@
 use super::{access, scan};
 use crate::services::configuration::changed_at;
 use protocol::types::time::Timestamp;
-use protocol_changes::{Kind, State, Undo, internal::other_path};
+use protocol_changes::{Kind, State, Undo, other_path};
 use rustix::fs::{RenameFlags, renameat_with};
 use std::{
     fs::{self, File, Metadata},

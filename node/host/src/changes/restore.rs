@@ -10,7 +10,7 @@ use super::{
     images, owners, packages, renames, replacement, scan,
     store::{Store, WRITING},
 };
-use protocol_changes::{Kind, State, Undo, internal::other_path};
+use protocol_changes::{Kind, State, Undo, other_path};
 use rustix::fs::OFlags;
 use std::{
     fs::{self, File, Permissions},

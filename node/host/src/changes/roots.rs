@@ -8,7 +8,7 @@ use super::{
     scan::{self, Walk},
 };
 use crate::inventory;
-use protocol_changes::{Mentions, Role, Root, Scope, Service, internal::is_code};
+use protocol_changes::{Mentions, Role, Root, Scope, Service, is_code};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,

@@ -4,7 +4,7 @@ use crate::{
     managers::{engines::listing::Containers, programs, systemd::activation::Target},
     sites::{Routing, Site},
 };
-use protocol_watch::internal::{Backend, Lookups, ServerKind, SiteRoute};
+use protocol_watch::{Backend, Lookups, ServerKind, SiteRoute};
 use std::net::{IpAddr, UdpSocket};
 
 /// This call blocks.
@@ -30,7 +30,7 @@ pub(super) struct HostLookups<'a>(pub(super) Option<&'a Containers>);
 
 impl Lookups for HostLookups<'_> {
     fn addresses_of(&self, host: &str) -> Vec<IpAddr> {
-        let all = node_net::internal::resolve(&format!("{host}:80")).unwrap_or_default();
+        let all = node_net::resolve(&format!("{host}:80")).unwrap_or_default();
         all.iter().map(|it| it.ip()).collect()
     }
 

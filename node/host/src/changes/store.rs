@@ -8,10 +8,7 @@
 use crate::system::filesystems;
 use data_encoding::HEXLOWER;
 use node_disk::durable_file::{PRIVATE, read_if_present, write_durably};
-use protocol_changes::{
-    History, Kind, State, Undo, internal::ContainerVersion, internal::PackageDisk,
-    internal::other_path,
-};
+use protocol_changes::{ContainerVersion, History, Kind, PackageDisk, State, Undo, other_path};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use sha2::{Digest, Sha256};
 use std::{

@@ -8,10 +8,7 @@ use super::{
     scan::{self, Walk},
     watcher::{Heard, Write},
 };
-use protocol_changes::{
-    Service, Services, Subject,
-    internal::{Touch, TouchKind, is_code},
-};
+use protocol_changes::{Service, Services, Subject, Touch, TouchKind, is_code};
 use std::{collections::BTreeMap, path::Path, time::Duration};
 
 const TOUCHES_MAX: usize = 400;

@@ -26,11 +26,8 @@ use crate::{
 };
 use node_disk::blocking::run_blocking;
 use protocol::{service::Phase, types::time::Timestamp};
-use protocol_changes::{
-    Root, Scope, Service, Undo,
-    internal::{LoadTimes, NewerFile, NextLoad},
-};
-use protocol_watch::{gate::Unloaded, internal::TargetKind};
+use protocol_changes::{LoadTimes, NewerFile, NextLoad, Root, Scope, Service, Undo};
+use protocol_watch::{TargetKind, gate::Unloaded};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs::Metadata,

@@ -3,8 +3,10 @@
 use super::{access::Writer, host_texts::PACKAGES};
 use crate::{inventory::is_installed, system::package_managers::PackageManager};
 use node_disk::durable_file::write_durably;
-use protocol::{internal::Packages, types::internal::shared_change::is_plain_package};
+use protocol::types::shared_change::{Packages, is_plain_package};
 use std::{fs, io, os::unix::fs::PermissionsExt, path::Path};
+
+pub use super::loaded_code::{has_at_least, unloaded};
 
 /// Only unattended-upgrades reads its key. `hearten.service` removes it when the agent ends.
 const EXCLUSIONS: &str = "/etc/apt/apt.conf.d/81hearten-holds";
@@ -13,22 +15,8 @@ const DNF_PLUGIN: &str = "/usr/share/hearten/hearten_holds.py";
 
 const ASK_SECONDS: u32 = 120;
 
-/// Items for Hearten's own crates.
-pub mod internal {
-    pub use super::super::loaded_code::{has_at_least, unloaded};
-
-    /// Whether an automatic update can leave out a package that is not held.
-    pub fn can_leave_out() -> bool {
-        super::has_apt()
-    }
-
-    /// Like `exclude`, and it leaves out each version of the `further` packages.
-    pub fn exclude_with(held: &[(String, String)], further: &[String]) -> std::io::Result<()> {
-        super::write_exclusions(held, further)
-    }
-}
-
-pub(super) fn has_apt() -> bool {
+/// Only then can an automatic update leave out a package that is not held.
+pub fn has_apt() -> bool {
     fs::metadata(PACKAGES).is_ok_and(|file| file.len() > 0)
 }
 
@@ -82,12 +70,9 @@ pub fn in_file(path: &str) -> io::Result<Packages> {
     Ok(pairs(shown.trim().split_once('\t').into_iter()))
 }
 
-/// Makes unattended-upgrades leave out exactly these versions. It only knows names, so call this again for new lists.
-pub fn exclude(held: &[(String, String)]) -> io::Result<()> {
-    write_exclusions(held, &[])
-}
-
-fn write_exclusions(held: &[(String, String)], further: &[String]) -> io::Result<()> {
+/// Makes unattended-upgrades leave out exactly the `held` versions, and each version of the `further` packages.
+/// It only knows names, so call this again for new lists.
+pub fn exclude(held: &[(String, String)], further: &[String]) -> io::Result<()> {
     let is_candidate = |(name, version): &&(String, String)| {
         // It fails for a package that this host doesn't know.
         let shown = || ask(&["apt-cache", "show", "--no-all-versions", name]).unwrap_or_default();

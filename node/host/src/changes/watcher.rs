@@ -10,7 +10,7 @@ use super::{
 use crate::system::service_memory::wall_clock;
 use parking_lot::Mutex;
 use protocol::types::time::Timestamp;
-use protocol_changes::internal::{TouchKind, is_read_by_all};
+use protocol_changes::{TouchKind, is_read_by_all};
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     io,
@@ -82,10 +82,6 @@ struct State {
 
 #[derive(Debug, Clone)]
 pub(super) struct Watcher(Arc<(FileEvents, Mutex<State>)>);
-
-// `WatchedFolder` was released with both. A panic can only lose events, and the scans find those changes.
-impl std::panic::UnwindSafe for Watcher {}
-impl std::panic::RefUnwindSafe for Watcher {}
 
 /// The path may be gone, or no longer be a folder.
 fn unless_gone(result: io::Result<()>) {

@@ -17,7 +17,7 @@ use protocol::{
     document::spec::{CheckSpec, ProbeSpec, ServiceName},
     types::verdict::Verdict,
 };
-use protocol_watch::internal::Effect;
+use protocol_watch::Effect;
 use std::collections::BTreeMap;
 
 pub(super) type Probed = (CheckRun, Option<Observation>);
@@ -145,7 +145,6 @@ async fn bind(
 }
 
 /// The socket whose queue shows whether the service of a check accepts connections.
-#[doc(hidden)]
 pub async fn address_of(facts: &Facts, check: &CheckSpec) -> Result<Option<String>, String> {
     let Some(name) = unit_of(check).filter(|_| is_bound(check)) else {
         return Ok(targets::address(&check.probe));

@@ -86,12 +86,9 @@ async fn servers(written: Option<&str>) -> Result<Vec<SocketAddr>, String> {
             .ok_or_else(|| "/etc/resolv.conf names no server: set \"server\"".to_owned());
     };
     let has_port = server.contains(':') && !server.ends_with(']');
-    let found = node_net::internal::lookup(&if has_port {
-        server.to_owned()
-    } else {
-        format!("{server}:{PORT}")
-    })
-    .await;
+    let found =
+        node_net::lookup(&if has_port { server.to_owned() } else { format!("{server}:{PORT}") })
+            .await;
     Ok(found.map_err(|error| format!("{server}: {error}"))?.into_iter().take(SERVERS_MAX).collect())
 }
 

@@ -1,8 +1,8 @@
 //! Says whether a guard can work on this host. The agent does the work.
 
 use super::CheckRun;
-use protocol::{internal::Guard, types::verdict::Verdict};
-use protocol_changes::lockout::{Network, internal::ipsets};
+use protocol::{document::spec::guard::Guard, types::verdict::Verdict};
+use protocol_changes::lockout::{Network, ipsets};
 
 pub(super) async fn probe(guard: Guard) -> CheckRun {
     match guard {

@@ -165,7 +165,7 @@ async fn request(
 /// They have no port, so that they also serve a redirect to another one.
 async fn addresses_of(url: &Url) -> Result<Vec<SocketAddr>, (Verdict, String)> {
     let server = server_of(url);
-    let addresses = node_net::internal::lookup(&server).await;
+    let addresses = node_net::lookup(&server).await;
     let addresses = addresses.map_err(|error| (Verdict::Fail, format!("{server}: {error}")))?;
     Ok(addresses
         .into_iter()

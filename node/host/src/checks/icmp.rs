@@ -15,9 +15,7 @@ use tokio::time;
 pub(super) async fn probe(probe: &IcmpSpec, timeout: Duration) -> CheckRun {
     let (host, started) = (probe.host.as_str(), Instant::now());
     let failed = |why: String| CheckRun::new(Verdict::Fail, format!("{host}: {why}"));
-    let address = match node_net::internal::lookup(&format!("{host}:0"))
-        .await
-        .map(|all| all.first().copied())
+    let address = match node_net::lookup(&format!("{host}:0")).await.map(|all| all.first().copied())
     {
         Ok(Some(address)) => SocketAddr::new(address.ip().to_canonical(), 0),
         Ok(None) => return failed("the name has no IP address".to_owned()),

@@ -7,7 +7,7 @@ use crate::{
 };
 use node_disk::blocking::run_blocking;
 use protocol::document::spec::{CheckSpec, EachSpec, ProbeSpec};
-use protocol_watch::internal::{Effect, Health, PortSample, Sample};
+use protocol_watch::{Effect, Health, PortSample, Sample};
 use std::{collections::BTreeSet, net::SocketAddr};
 
 pub(super) async fn examine(

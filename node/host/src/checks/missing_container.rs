@@ -13,10 +13,9 @@ use crate::{
 };
 use protocol::{
     document::spec::{CheckSpec, ProbeSpec},
-    internal::ServiceStatus,
-    types::verdict::Verdict,
+    types::{service_status::ServiceStatus, verdict::Verdict},
 };
-use protocol_watch::internal::Removal;
+use protocol_watch::Removal;
 
 /// A check that a user has written for this one container keeps its result.
 pub(super) async fn judge(

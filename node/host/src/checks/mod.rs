@@ -47,7 +47,7 @@ mod remote_rest;
 mod resting;
 pub(crate) mod result;
 mod service;
-pub(crate) mod site;
+pub mod site;
 mod site_log;
 mod site_placeholder;
 mod site_turns;
@@ -57,15 +57,13 @@ mod systemd_unit;
 mod tcp;
 mod tls;
 pub mod tools;
-pub(crate) mod watched;
+pub mod watched;
 pub(crate) mod work;
 
 pub use launched::{RunningLaunch, consider_stop};
 pub use remote_rest::socket_state;
 pub use result::CheckRun;
-#[doc(hidden)]
 pub use site::forget_page_errors;
-#[doc(hidden)]
 pub use {bound_probe::address_of, service::Judged};
 
 use crate::{
@@ -78,14 +76,13 @@ use crate::{
     system::shortage::{self, Shortage},
 };
 use bound_probe::BoundRun;
-use protocol::types::internal::text_order::in_order;
 use protocol::{
     agent::Observation,
     document::{
         host_probes::ExitCodes,
         spec::{CheckSpec, ProbeSpec, ServiceName},
     },
-    types::{health_report::STARTING, verdict::Verdict},
+    types::{health_report::STARTING, text_order::in_order, verdict::Verdict},
 };
 use result::{Unanswered, timed_out};
 use std::{
@@ -95,10 +92,6 @@ use std::{
 use tokio::time;
 use tools::Tools;
 
-pub use crate::released::stored_checks::{run_check, secrets_named_in, starts_process};
-
-pub use crate::released::stored_checks::observe;
-
 /// Limit for the summary. It is short, because gossip repeats it often.
 const SUMMARY_MAX_BYTES: usize = 200;
 
@@ -106,7 +99,6 @@ const SUMMARY_MAX_BYTES: usize = 200;
 const STATE_WITHIN: Duration = Duration::from_secs(30);
 
 /// Runs a check once, within its timeout, and returns what else the run has found. It masks the `secrets` of the host.
-#[doc(hidden)]
 pub async fn run_spec(
     check: &CheckSpec,
     environment: &Environment,
@@ -118,7 +110,6 @@ pub async fn run_spec(
 }
 
 /// Like [`run_spec`], with the state of the service.
-#[doc(hidden)]
 pub async fn run_with_details(
     check: &CheckSpec,
     environment: &Environment,
@@ -150,7 +141,7 @@ pub async fn run_with_details(
         masking::mask_and_cut(&mut run, &mask);
     }
     if matches!(check.probe, ProbeSpec::Log(_)) && run.verdict == Verdict::Fail {
-        run.summary = protocol_changes::internal::without_private_parts(&run.summary);
+        run.summary = protocol_changes::without_private_parts(&run.summary);
     }
     // Older hosts read this prefix, so no mask may change it.
     if observation == Some(Observation::Starting) {
@@ -232,7 +223,6 @@ async fn judge(check: &CheckSpec, environment: &Environment, tools: &Tools, mask
 }
 
 /// The secrets that a check needs, as variables with the names `secret:NAME`.
-#[doc(hidden)]
 pub fn secrets_of(probe: &ProbeSpec) -> BTreeSet<String> {
     let secrets = probe.secrets();
     let mut names = crate::http_request::secrets_in_texts(secrets.texts.into_iter());
@@ -370,7 +360,6 @@ fn lacks_resources(probe: &ProbeSpec, before: Option<Shortage>) -> Option<Shorta
     before.or_else(shortage::of_descriptors).or_else(forks)
 }
 
-#[doc(hidden)]
 pub const fn runs_program(probe: &ProbeSpec) -> bool {
     matches!(probe, ProbeSpec::Command(_) | ProbeSpec::Plugin(_) | ProbeSpec::Smart(_))
 }

@@ -190,7 +190,7 @@ fn judge(probe: &ProcessSpec, found: &[Process]) -> CheckRun {
             "{} {} {}\n",
             one.pid,
             one.user,
-            token::redacted(&protocol_changes::internal::shown_command(one.quotable_command()))
+            token::redacted(&protocol_changes::shown_command(one.quotable_command()))
         )
     };
     CheckRun {

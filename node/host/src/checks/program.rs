@@ -16,11 +16,10 @@ use crate::{
 use protocol::{
     agent::Observation,
     document::spec::CheckSpec,
-    internal::ServiceStatus,
     service::{ANSWERS_WITHIN, CrashLoop, Sample, ServiceState},
-    types::verdict::Verdict,
+    types::{service_status::ServiceStatus, verdict::Verdict},
 };
-use protocol_watch::internal::{Effect, Health, ProgramFinding, Unlisted};
+use protocol_watch::{Effect, Health, ProgramFinding, Unlisted};
 use std::time::Duration;
 
 /// Since when its manager has not listed it.

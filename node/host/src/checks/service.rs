@@ -21,11 +21,13 @@ use crate::{
 use protocol::{
     agent::{Observation, environment::LAST_CLOSED},
     document::spec::{CheckSpec, ProbeSpec},
-    internal::{CheckDetails, LeftDown, ServiceStatus},
     service::{Phase, Purpose, Sample, ServiceState},
-    types::{health_report::STARTING, id::IncidentId, verdict::Verdict},
+    types::{
+        healing::LeftDown, health_report::STARTING, id::IncidentId, report::CheckDetails,
+        service_status::ServiceStatus, verdict::Verdict,
+    },
 };
-use protocol_watch::internal::{Effect, Health, Input, UnitFinding, UnitLook, awaits_boot};
+use protocol_watch::{Effect, Health, Input, UnitFinding, UnitLook, awaits_boot};
 use std::{path::Path, time::Duration};
 
 /// The result of a check, with all that it has found.
@@ -54,7 +56,6 @@ impl From<Probed> for Judged {
 
 impl Judged {
     /// The result for a person who asks now. A regular run holds back a failure while it expects a restart.
-    #[doc(hidden)]
     pub fn without_grace(self) -> (CheckRun, Option<Observation>) {
         if !self.awaits_restart || self.observation != Some(Observation::Starting) {
             return (self.run, self.observation);

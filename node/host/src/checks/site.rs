@@ -24,13 +24,10 @@ use protocol::{
         Thresholds,
         spec::{CheckSpec, ProbeSpec},
     },
-    internal::ServiceStatus,
     service::SiteAnswer,
-    types::verdict::Verdict,
+    types::{service_status::ServiceStatus, verdict::Verdict},
 };
-use protocol_watch::internal::{
-    Effect, Health, Input, NextVisit, Reach, Sample, SiteSample, Visit,
-};
+use protocol_watch::{Effect, Health, Input, NextVisit, Reach, Sample, SiteSample, Visit};
 use std::time::{Duration, Instant};
 
 /// Answers that are expensive to get again.
@@ -230,9 +227,7 @@ async fn without_server(
 }
 
 /// After a repair, only new errors say that a site or a service still fails.
-#[doc(hidden)]
-#[allow(clippy::unused_async, reason = "a release has this signature")]
-pub async fn forget_page_errors(facts: &Facts, check: &CheckSpec) {
+pub fn forget_page_errors(facts: &Facts, check: &CheckSpec) {
     tell_watch(facts.services(), &Input::Repaired { check: check.name.clone() });
 }
 

@@ -5,7 +5,7 @@
 use crate::sites::Site;
 use parking_lot::Mutex;
 use protocol::service::SiteAnswer;
-use protocol_watch::internal::Visit;
+use protocol_watch::Visit;
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,

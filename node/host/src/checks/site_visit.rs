@@ -10,7 +10,7 @@ use protocol::{
     service::{Landing, PageFlaw, SiteAnswer},
     types::time::format_span,
 };
-use protocol_watch::internal::{Shape, Visit};
+use protocol_watch::{Shape, Visit};
 use regex::bytes::Regex;
 use reqwest::{
     Client, Response, StatusCode, Url,

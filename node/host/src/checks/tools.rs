@@ -29,7 +29,6 @@ pub trait Own: std::fmt::Debug + Send + Sync {
 
     /// Lets another host connect to a port of this one, `preferred` if that is up. Returns its name and
     /// whether it could, or `None` if no host has answered.
-    #[doc(hidden)]
     async fn reach_from_neighbor(
         &self,
         _port: u16,
@@ -67,6 +66,3 @@ pub struct HostInfo {
     pub address: String,
     pub labels: Labels,
 }
-
-#[deprecated = "use `HostInfo`"]
-pub type HostCard = HostInfo;

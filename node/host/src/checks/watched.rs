@@ -10,11 +10,13 @@ use crate::{
 };
 use protocol::{
     document::spec::{CheckSpec, ProbeSpec},
-    internal::{CheckDetails, Recurrence, ServiceStatus},
     text::counted,
-    types::{health_report::STARTING, time::Timestamp, verdict::Verdict},
+    types::{
+        health_report::STARTING, recurrence::Recurrence, report::CheckDetails,
+        service_status::ServiceStatus, time::Timestamp, verdict::Verdict,
+    },
 };
-use protocol_watch::internal::{CheckKind, CheckResult, Health, Input};
+use protocol_watch::{CheckKind, CheckResult, Health, Input};
 
 /// `incident` says when the open incident about its failure was opened.
 pub fn record_result(

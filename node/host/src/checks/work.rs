@@ -20,9 +20,9 @@ use crate::{
 use parking_lot::Mutex;
 use protocol::{
     document::spec::{CheckSpec, ServiceName},
-    internal::ServiceStatus,
+    types::service_status::ServiceStatus,
 };
-use protocol_watch::internal::{Run, Sample};
+use protocol_watch::{Run, Sample};
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,

@@ -80,7 +80,7 @@ async fn to_socket(path: &str) -> Result<Connection, ConnectError> {
 async fn directly(address: &str, timeout: Duration) -> Result<Connection, ConnectError> {
     let unreachable = |why| ConnectError { kind: Obstacle::Unreachable, why };
     // The resolver knows the interface in `fe80::1%eth0`, but no brackets.
-    let addresses = node_net::internal::lookup(&address.replace(['[', ']'], "")).await;
+    let addresses = node_net::lookup(&address.replace(['[', ']'], "")).await;
     let addresses = addresses.map_err(|error| unreachable(format!("{address}: {error}")))?;
     if addresses.is_empty() {
         return Err(unreachable(format!("{address} does not resolve to an IP address")));

@@ -2,7 +2,7 @@
 //! the host can no longer start a process.
 
 use crate::system::{filesystems, processes, sockets};
-use protocol_changes::internal::shown_command;
+use protocol_changes::shown_command;
 use std::{fmt::Write, fs, path::Path};
 
 const PROC: &str = "/proc";

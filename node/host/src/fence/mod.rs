@@ -138,43 +138,9 @@ pub async fn fence(
 }
 
 /// Only reads whether a host is on. Secrets are not masked in the error.
-#[doc(hidden)]
 pub async fn is_on(order: &FenceOrder) -> Result<bool, String> {
     let (environment, cancel) = Default::default();
     Calls::new(order, &environment, &cancel)?.ask().await.map_err(|(_, why)| why)
-}
-
-pub(crate) mod internal {
-    use crate::fence::{Calls, FenceOrder, agent_output::last_words};
-
-    /// The calls that switch nothing.
-    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-    pub(crate) enum FenceQuestion {
-        List,
-        VerboseStatus,
-    }
-
-    /// Returns all that the agent prints. Secrets are masked neither there nor in the error.
-    pub(crate) async fn ask_fence_agent(
-        order: &FenceOrder,
-        question: FenceQuestion,
-    ) -> Result<String, String> {
-        let (environment, cancel) = Default::default();
-        let (action, is_verbose) = match question {
-            FenceQuestion::List => ("list", false),
-            FenceQuestion::VerboseStatus => ("status", true),
-        };
-        let mut calls = Calls::new(order, &environment, &cancel)?;
-        let (end, output) = calls.call(action, is_verbose, order.timeout).await;
-        if end.is_success() || (is_verbose && calls.exit_code == Some(2)) {
-            return Ok(output);
-        }
-        Err(format!(
-            "{} has failed for \"{action}\": {end}, {}",
-            order.agent,
-            last_words(&output).join("; ")
-        ))
-    }
 }
 
 struct Calls<'a> {
@@ -429,3 +395,32 @@ fn seconds(span: Duration) -> String {
 
 #[cfg(test)]
 mod tests;
+
+/// The calls that switch nothing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum FenceQuestion {
+    List,
+    VerboseStatus,
+}
+
+/// Returns all that the agent prints. Secrets are masked neither there nor in the error.
+pub(crate) async fn ask_fence_agent(
+    order: &FenceOrder,
+    question: FenceQuestion,
+) -> Result<String, String> {
+    let (environment, cancel) = Default::default();
+    let (action, is_verbose) = match question {
+        FenceQuestion::List => ("list", false),
+        FenceQuestion::VerboseStatus => ("status", true),
+    };
+    let mut calls = Calls::new(order, &environment, &cancel)?;
+    let (end, output) = calls.call(action, is_verbose, order.timeout).await;
+    if end.is_success() || (is_verbose && calls.exit_code == Some(2)) {
+        return Ok(output);
+    }
+    Err(format!(
+        "{} has failed for \"{action}\": {end}, {}",
+        order.agent,
+        last_words(&output).join("; ")
+    ))
+}

@@ -1,8 +1,7 @@
 //! Asks whether a machine is that of its host, and what a power cycle would cost it. Nothing here switches it.
 
 use super::{
-    FenceOrder,
-    internal::{FenceQuestion, ask_fence_agent},
+    FenceOrder, FenceQuestion, ask_fence_agent,
     likeness::{KnownHost, Likeness},
 };
 use crate::{

@@ -8,9 +8,7 @@ use super::{
     likeness::KnownHost,
     risks::{self, Findings, RiskKind},
 };
-use crate::{
-    environment::Environment, http_client::HttpClient, http_request::internal::call_patiently,
-};
+use crate::{environment::Environment, http_client::HttpClient, http_request::call_patiently};
 use protocol::document::HttpCall;
 use serde_json::Value;
 use std::time::Duration;

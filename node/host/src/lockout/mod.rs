@@ -10,13 +10,10 @@ mod reading;
 mod tool;
 mod writing;
 
-/// Items for Hearten's own crates.
-pub mod internal {
-    pub use super::reading::{device_kinds, has_ipsets};
-}
-
 pub use files::changed_since_boot;
 pub use news::News;
 pub use protocol_changes::lockout::{Contact, Contacts, Lockout, Look, Network, Watch};
 pub use reading::read;
 pub use writing::{disable_ufw, is_owned_by_firewalld, write};
+
+pub use reading::{device_kinds, has_ipsets};

@@ -3,9 +3,8 @@
 use super::tool::run;
 use crate::{inventory::is_installed, system::service_memory::uptime};
 use protocol_changes::lockout::{
-    Address, Entry, EntryKind, Link, Network, Routing, Tables,
-    internal::{DeviceKind, ipsets},
-    parse_iptables, parse_nftables,
+    Address, DeviceKind, Entry, EntryKind, Link, Network, Routing, Tables, ipsets, parse_iptables,
+    parse_nftables,
 };
 use serde::Deserialize;
 use std::{collections::BTreeMap, fs, net::IpAddr, path::Path, time::Duration};

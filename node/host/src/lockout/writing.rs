@@ -2,7 +2,7 @@
 
 use super::{reading, tool::run};
 use crate::system::service_memory::uptime;
-use protocol_changes::lockout::{Entry, Link, Network, Routing, Table, TableId, internal::ipsets};
+use protocol_changes::lockout::{Entry, Link, Network, Routing, Table, TableId, ipsets};
 use std::collections::BTreeSet;
 
 /// Returns the errors. It goes on after each, because the rest may be enough.

@@ -5,11 +5,11 @@
 //! supervisord, pm2 and the systemd of a user each report a list of `program`. `programs` finds these managers, and
 //! `program_service` adds the history. `ownership` leaves out the private programs of users.
 
-pub(crate) mod engines;
+pub mod engines;
 mod ownership;
 mod pm2;
 pub(crate) mod program;
 pub(crate) mod program_service;
 pub(crate) mod programs;
 mod supervisord;
-pub(crate) mod systemd;
+pub mod systemd;

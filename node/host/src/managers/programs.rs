@@ -15,7 +15,7 @@ use crate::system::{
     sockets,
 };
 use protocol::service::Phase;
-use protocol_watch::{gate::Rival, internal::BootGap};
+use protocol_watch::{BootGap, gate::Rival};
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},

@@ -56,11 +56,8 @@ const NTFY_TITLE_BYTES_MAX: usize = 1_024;
 /// Limit for the stored output of a notifier's command.
 const PRINTED_MAX_BYTES: usize = 500;
 
-pub use crate::released::stored_notifiers::send;
-
 /// Sends a notification and returns the receiver's answer.
-#[doc(hidden)]
-pub async fn send_spec(
+pub async fn send(
     http: &HttpClient,
     secrets: &Secrets,
     notifier: &NotifierSpec,
@@ -112,7 +109,6 @@ fn proxy_of(
 }
 
 /// Tries a connection to the server of a notifier, or to its proxy, and sends nothing.
-#[doc(hidden)]
 pub async fn try_connection(
     secrets: &Secrets,
     (notifier, message): (&NotifierSpec, &Notification),

@@ -145,8 +145,7 @@ async fn hello(mail: &Mail) -> ClientId {
 
 /// The address from which this host reaches the server. No packet is sent.
 async fn own_address(mail: &Mail) -> Option<IpAddr> {
-    let server =
-        *node_net::internal::lookup(&format!("{}:{}", mail.host, mail.port)).await.ok()?.first()?;
+    let server = *node_net::lookup(&format!("{}:{}", mail.host, mail.port)).await.ok()?.first()?;
     let any: IpAddr =
         if server.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
     let socket = std::net::UdpSocket::bind((any, 0)).ok()?;

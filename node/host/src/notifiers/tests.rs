@@ -112,8 +112,14 @@ async fn notifier_command_gets_json_on_stdin_and_its_error_is_reported() {
     let tell = async |script: &str, timeout: Duration| {
         let command = Command::Script(script.to_owned());
         let channel = Channel::Command { command, timeout };
-        send(&http, &secrets, &notifier(&channel), &message(NotificationKind::Called), &cancel)
-            .await
+        send(
+            &http,
+            &secrets,
+            &notifier(&channel).to_spec(),
+            &message(NotificationKind::Called),
+            &cancel,
+        )
+        .await
     };
     let file = dir.path().join("told");
     let script = format!("cat > {}; echo paged $HEARTEN_HOST", file.display());

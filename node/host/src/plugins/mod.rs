@@ -36,8 +36,6 @@ use protocol::{
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 
-pub use crate::released::stored_checks::run_phase;
-
 /// Limit for the output that is kept for people to read.
 const SHOWN_MAX_BYTES: usize = 4096;
 
@@ -62,8 +60,7 @@ pub struct PhaseRun {
 /// leaves running are ended. The heal phase may leave a service running.
 ///
 /// Masks the output before it is cut or quoted. The answer stays unchanged, for later phases.
-#[doc(hidden)]
-pub async fn run_masked(
+pub async fn run_phase(
     phase: Phase,
     (check, probe): (&CheckSpec, &PluginSpec),
     environment: &Environment,
@@ -137,7 +134,7 @@ pub(super) async fn scan(
     let cancel = CancellationToken::new();
     let subject = (check, probe);
     let run =
-        run_masked(Phase::Scan, subject, environment, tools, check.timeout, &cancel, mask).await;
+        run_phase(Phase::Scan, subject, environment, tools, check.timeout, &cancel, mask).await;
     let (verdict, mut summary, findings) = match run.answer {
         Ok(answer) => (answer.verdict(), answer.summary(), answer.findings),
         // A timeout is a failure, as for every other probe.

@@ -2,7 +2,7 @@
 
 use crate::changes::given::add_files_of_job;
 use protocol::explain::cause::is_error;
-use protocol_changes::{History, Host, Passwords, State, Undo, internal::Given};
+use protocol_changes::{Given, History, Host, Passwords, State, Undo};
 
 const LINES_MAX: usize = 3;
 

@@ -18,7 +18,7 @@ pub mod bounded_output;
 pub mod job_quote;
 mod options;
 mod output_reader;
-pub(crate) mod priority;
+pub mod priority;
 pub(crate) mod tree;
 pub mod watchdog;
 

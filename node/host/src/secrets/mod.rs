@@ -13,7 +13,7 @@
 //! operator then has to correct this.
 
 mod of_mesh;
-pub(crate) mod passwords;
+pub mod passwords;
 mod redact;
 
 pub use of_mesh::{MeshSecrets, Texts};
@@ -37,7 +37,6 @@ use zeroize::Zeroizing;
 
 /// Why a secret is not available. It never quotes one.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum SecretError {
     #[error(
         "there is no file {0}: create it with mode 0600 and add the secret, or run `hearten secret set`"
@@ -82,7 +81,6 @@ pub struct Opened {
 
 impl Secrets {
     /// The value of `${secret:NAME}` in the address of a proxy.
-    #[doc(hidden)]
     pub fn of_proxy(&self, host: &str, name: &str) -> Result<String, String> {
         let name = Name::parse(name).map_err(|error| error.to_string())?;
         let value = self.load().and_then(|all| Ok(all.value(host, &name)?.to_owned()));
@@ -95,7 +93,6 @@ impl Secrets {
     }
 
     /// Its masks then also know the passwords of the services that this record has.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_services(self, changes: &crate::changes::Changes) -> Self {
         Self { of_services: Some(changes.known_passwords.clone()), ..self }
@@ -133,11 +130,6 @@ impl Secrets {
         let opened = self.read(file).map_err(SecretError::Unreadable)?;
         common.extend(opened.common);
         Ok(Opened { common, ..opened })
-    }
-
-    #[deprecated = "use `load`, whose error is an enum"]
-    pub fn open(&self) -> Result<Opened, String> {
-        self.load().map_err(|error| error.to_string())
     }
 
     /// Returns a mask that hides all secrets in a text. This also works if
@@ -249,11 +241,6 @@ impl Opened {
         own.or_else(|| self.common.get(name.as_str()))
             .map(|value| value.as_str())
             .ok_or_else(|| SecretError::Missing { path: self.path.clone(), host: peer.to_owned() })
-    }
-
-    #[deprecated = "use `value`, whose error is an enum"]
-    pub fn get(&self, peer: &str, name: &Name) -> Result<&str, String> {
-        self.value(peer, name).map_err(|error| error.to_string())
     }
 
     /// Whether it has a value for at least one affected host.

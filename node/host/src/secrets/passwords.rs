@@ -2,10 +2,7 @@
 
 use super::{Mask, redact::without_line_ends};
 use protocol::document::redaction::{Redaction, password_places, without_passwords};
-use protocol_changes::{
-    Passwords,
-    internal::{ServerAddresses, places_of_parts},
-};
+use protocol_changes::{Passwords, ServerAddresses, places_of_parts};
 use std::{
     cmp::Reverse,
     collections::{BTreeMap, HashMap},
@@ -90,7 +87,6 @@ impl KnownPasswords {
     }
 }
 
-#[doc(hidden)]
 impl Mask {
     /// For a text from the logs of the services that have these passwords.
     #[must_use]

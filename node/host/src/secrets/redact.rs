@@ -81,7 +81,6 @@ impl Mask {
     }
 
     /// Also masks these values.
-    #[doc(hidden)]
     #[must_use]
     pub fn and<'a>(&self, values: impl Iterator<Item = &'a str>) -> Self {
         let mut forms = [self.forms.clone(), Self::of(values).forms].concat();
@@ -133,7 +132,6 @@ impl Mask {
     }
 
     /// For the end of a longer line. It may begin with the rest of a secret, so that is left out.
-    #[doc(hidden)]
     pub fn apply_to_tail(&self, text: String) -> String {
         let text = self.apply(text);
         let ends = |form: &Zeroizing<Vec<u8>>| {

@@ -49,7 +49,6 @@ const ENGINE_RECORDS_WITHIN: Duration = Duration::from_millis(300);
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Ended {
     pub check: Name,
     pub is_crash: bool,
@@ -102,13 +101,11 @@ impl ServiceWatch {
     }
 
     /// Whether the service of this check has just ended. It says so once.
-    #[doc(hidden)]
     pub fn take_end(&self, check: &Name) -> bool {
         self.sources.ends.lock().remove(check).is_some_and(|at| at.elapsed() < PAUSE)
     }
 
     /// Watches the service of a check that has just run, unless that is done already.
-    #[doc(hidden)]
     pub fn follow(&self, check: &CheckSpec, verdict: Verdict) {
         let kind = check.probe.kind();
         let is_up = matches!(verdict, Verdict::Pass | Verdict::Warn) && check.items().is_none();
@@ -149,7 +146,6 @@ impl ServiceWatch {
     }
 
     /// Asks systemd why the service of a check fails. It is not broken while systemd restarts it.
-    #[doc(hidden)]
     pub async fn explain_run(&self, check: &CheckSpec, run: &mut CheckRun) -> Option<Observation> {
         let unit = self
             .watches

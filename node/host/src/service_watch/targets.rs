@@ -56,7 +56,7 @@ pub(crate) fn sockets_at(proc: &Path, address: &str) -> Vec<u64> {
     match unix_socket(address) {
         Some((path, _)) => sockets::bound_to(proc, Path::new(path)),
         None => {
-            let addresses = node_net::internal::resolve(address).into_iter().flatten();
+            let addresses = node_net::resolve(address).into_iter().flatten();
             // Only an address of this host can be bound.
             let own = addresses.filter(|address| UdpSocket::bind((address.ip(), 0)).is_ok());
             own.flat_map(|address| sockets::listening_on(proc, address)).collect()

@@ -102,7 +102,7 @@ fn is_blocked(proc: &Path, address: &str) -> bool {
         (0..3).any(is_listed) || client.peer_addr().is_err()
     };
     // The path of a Unix socket is no such address.
-    let mut targets = node_net::internal::resolve(address).into_iter().flatten().peekable();
+    let mut targets = node_net::resolve(address).into_iter().flatten().peekable();
     // The server may have closed its port meanwhile.
     targets.peek().is_some()
         && !targets.any(arrives)

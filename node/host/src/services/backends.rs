@@ -3,7 +3,7 @@
 use super::members;
 use crate::system::{owner::Owner, processes};
 use node_disk::blocking::run_blocking;
-use protocol_watch::internal::DownBackend;
+use protocol_watch::DownBackend;
 use rustix::fs::{Mode, OFlags, ResolveFlags, open, openat2};
 use std::{
     fs::File,

@@ -9,10 +9,7 @@ use crate::{
     system::{Facts, processes, service_memory::watch_time},
 };
 use node_disk::blocking::run_blocking;
-use protocol_watch::{
-    gate::Suspension,
-    internal::{Progress, ReasonToAsk, Stall, Suspect},
-};
+use protocol_watch::{Progress, ReasonToAsk, Stall, Suspect, gate::Suspension};
 use rustix::process::{Pid, Signal, kill_process};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};

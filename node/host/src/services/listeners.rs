@@ -144,7 +144,7 @@ pub enum BoundAddress {
 impl BoundAddress {
     /// A Unix socket comes first, then the usual ports in their order, then the lowest port.
     pub fn choose(sockets: &[String], ports: &[u16], listeners: &Listeners) -> Option<Self> {
-        use protocol::document::items::wildcard_fits;
+        use protocol::document::spec::items::wildcard_fits;
         let fits = |path: &&String| sockets.iter().any(|pattern| wildcard_fits(pattern, path));
         if let Some(path) = listeners.unix.iter().find(fits) {
             return Some(Self::Unix(path.clone()));

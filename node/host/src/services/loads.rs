@@ -4,7 +4,7 @@ use crate::{
     managers::systemd::ActiveState,
     system::{Facts, service_memory::uptime},
 };
-use protocol_watch::internal::Loads;
+use protocol_watch::Loads;
 
 /// The service `up` is left out, because it is known to have started.
 pub(crate) async fn latest(facts: &Facts, up: Option<&str>) -> Loads {

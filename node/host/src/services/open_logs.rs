@@ -3,7 +3,7 @@
 //! An access log is known by its lines, and not by its name. It is opened through the descriptor of the server, so
 //! this also works in a container and after a rotation. A fast log is sampled.
 
-use protocol_watch::internal::Logged;
+use protocol_watch::Logged;
 use rustix::fs::{Mode, OFlags};
 use std::{
     collections::BTreeMap,

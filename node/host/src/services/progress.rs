@@ -15,7 +15,7 @@ use crate::{
     },
 };
 use node_disk::blocking::run_blocking;
-use protocol_watch::internal::{Look, Progress, Sign, Suspect, Thread, Timer, Traffic, Waits};
+use protocol_watch::{Look, Progress, Sign, Suspect, Thread, Timer, Traffic, Waits};
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -3,7 +3,7 @@
 use super::configuration::changed_at;
 use crate::managers::systemd::journal_stream::Line;
 use protocol::types::time::Timestamp;
-use protocol_watch::internal::Complaint;
+use protocol_watch::Complaint;
 use std::{path::Path, time::UNIX_EPOCH};
 
 const SETTINGS: [&str; 2] = ["/etc", "/usr/local/etc"];

@@ -6,8 +6,8 @@ use crate::{
     system::{FRESH, Facts},
 };
 use protocol::{
-    internal::LeftDown,
     service::{Phase, Purpose, ServiceFacts, ServiceHistory},
+    types::healing::LeftDown,
 };
 use protocol_watch::gate::{Intent, Rival, Tenants};
 use std::{path::Path, time::Duration};

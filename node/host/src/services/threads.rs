@@ -3,7 +3,7 @@
 use super::{members::text, uptime};
 use crate::system::sockets;
 use nix::libc;
-use protocol_watch::internal::{Thread, Timer, Wait};
+use protocol_watch::{Thread, Timer, Wait};
 use std::{
     fs::{self, File},
     io::ErrorKind,

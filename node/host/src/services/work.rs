@@ -17,7 +17,7 @@ use crate::{
 };
 use node_disk::blocking::run_blocking;
 use protocol::document::spec::CheckSpec;
-use protocol_watch::internal::{Clients, Health, Run, Sample, Timer, WorkSample};
+use protocol_watch::{Clients, Health, Run, Sample, Timer, WorkSample};
 use std::{
     net::SocketAddr,
     path::{Path, PathBuf},

@@ -4,7 +4,7 @@
 //! ufw. A condition that it doesn't know may be true or false. So a port counts as closed only if no way leads in.
 
 use super::ruleset::ruleset;
-use protocol_changes::lockout::internal::without_map;
+use protocol_changes::lockout::without_map;
 use std::{collections::BTreeMap, path::Path};
 
 /// The kernel has the same limit.

@@ -67,11 +67,6 @@ impl Supervisor {
         }
         self.files.wait_for_report().await
     }
-
-    #[deprecated = "use `wait_for_report`, whose error is an enum"]
-    pub async fn report(self) -> Result<AttemptReport, String> {
-        self.wait_for_report().await.map_err(|error| error.to_string())
-    }
 }
 
 /// Creates the log at `path`, and returns when the supervisor waits for its order.

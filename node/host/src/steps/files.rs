@@ -21,7 +21,6 @@ use std::{
 
 /// Why an attempt has no report.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum ReportError {
     #[error("the outcome of the step is unknown, because {reason}\n{log}")]
     OutcomeUnknown { reason: String, log: String },
@@ -117,11 +116,6 @@ impl AttemptFiles {
         };
         let log = fs::read_to_string(self.log()).unwrap_or_default();
         Err(ReportError::OutcomeUnknown { reason: why, log })
-    }
-
-    #[deprecated = "use `wait_for_report`, whose error is an enum"]
-    pub async fn report(&self) -> Result<AttemptReport, String> {
-        self.wait_for_report().await.map_err(|error| error.to_string())
     }
 
     /// Deletes the files. This ends the command if it still runs.

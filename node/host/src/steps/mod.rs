@@ -17,7 +17,6 @@ pub mod client;
 pub mod files;
 pub mod launcher;
 mod secret_files;
-#[doc(hidden)]
 pub mod spare;
 pub mod supervisor;
 

@@ -1,7 +1,7 @@
 //! Finds the processes from which a command was started.
 
 use super::processes::stat;
-use protocol::internal::ProcessId;
+use protocol::agent::local_pause::holders::ProcessId;
 use std::{iter::successors, path::Path};
 
 const ANCESTORS_MAX: usize = 64;

@@ -51,7 +51,6 @@ pub(crate) fn read(proc: &Path) -> Result<Vec<Filesystem>, String> {
 }
 
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum SpaceError {
     #[error("{}", why(path, source))]
     Unreadable { path: std::path::PathBuf, source: io::Error },

@@ -9,18 +9,18 @@
 //! [`processes`], [`systemd_units`], [`filesystems`] and [`sockets`] collect the facts. `cached`
 //! stores them.
 
-pub(crate) mod ancestors;
+pub mod ancestors;
 mod cached;
 pub mod filesystems;
-pub(crate) mod machine;
+pub mod machine;
 pub(crate) mod mounts;
 pub(crate) mod owner;
-#[doc(hidden)]
 pub mod package_managers;
 pub(crate) mod places;
 pub mod processes;
 mod run_memory;
-pub(crate) mod service_memory;
+pub mod service_memory;
+mod service_migration;
 pub mod shortage;
 pub mod socket_diagnostics;
 pub mod sockets;
@@ -96,14 +96,12 @@ pub struct FileFacts {
     pub bytes: u64,
 }
 
-pub(crate) mod internal {
-    /// Marks all cached facts as outdated, although nothing was changed. A site that hangs gets only one more request.
-    pub fn refresh_facts(facts: &super::Facts) {
-        *facts.0.changed.lock() = Some(super::Instant::now());
-    }
-}
-
 impl Facts {
+    /// Marks all cached facts as outdated, although nothing was changed. A site that hangs gets only one more request.
+    pub fn refresh(&self) {
+        *self.0.changed.lock() = Some(Instant::now());
+    }
+
     pub fn of(places: Places) -> Self {
         Self(Arc::new(Inner { systemd: Systemd::new(places.clone()), places, ..Inner::default() }))
     }
@@ -115,11 +113,10 @@ impl Facts {
     /// Marks all cached facts as outdated. Call this after a change to the host.
     pub fn forget(&self) {
         *self.0.repaired.lock() = Some(Instant::now());
-        internal::refresh_facts(self);
+        self.refresh();
     }
 
     /// Says how much longer this host is paused.
-    #[doc(hidden)]
     pub fn pause_for(&self, left: Duration) {
         *self.0.paused_until.lock() = Instant::now().checked_add(left);
     }
@@ -142,7 +139,6 @@ impl Facts {
         &self.0.run_memory
     }
 
-    #[doc(hidden)]
     pub fn services(&self) -> &service_memory::ServiceMemory {
         &self.0.services
     }

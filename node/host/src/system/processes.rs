@@ -8,7 +8,6 @@ use std::{collections::BTreeMap, fs, os::unix::fs::MetadataExt, path::Path};
 
 /// Why the processes are not known.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum ProcessError {
     #[error("{proc}: {reason}")]
     Unreadable { proc: std::path::PathBuf, reason: String },
@@ -116,11 +115,6 @@ pub fn list(proc: &Path) -> Result<Vec<Process>, ProcessError> {
         pids.filter_map(|pid| process(&proc.join(pid.to_string()), pid, &users)).collect();
     found.sort_by_key(|process| process.pid);
     Ok(found)
-}
-
-#[deprecated = "use `list`, whose error is an enum"]
-pub fn read(proc: &Path) -> Result<Vec<Process>, String> {
-    list(proc).map_err(|error| error.to_string())
 }
 
 /// `None` if there is no such process.

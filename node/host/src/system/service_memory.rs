@@ -2,7 +2,7 @@
 //!
 //! The copy in memory decides, so a full disk changes no judgment.
 
-use crate::{recording, released::learned};
+use crate::{recording, system::service_migration};
 use node_disk::{
     blocking::run_blocking,
     durable_file::{PRIVATE, read_if_present, write_durably},
@@ -15,7 +15,7 @@ use protocol::{
         time::{Now, Timestamp},
     },
 };
-use protocol_watch::internal::{Health, Input, Sample, Watch};
+use protocol_watch::{Health, Input, Sample, Watch};
 use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 use std::{
@@ -311,7 +311,10 @@ fn read(file: &Path) -> anyhow::Result<Option<Stored>> {
     let Some(bytes) = read_if_present(file)? else { return Ok(None) };
     let stored: Stored = serde_json::from_slice(&bytes)?;
     anyhow::ensure!(stored.version == VERSION, "it has the unknown version {}", stored.version);
-    Ok(Some(Stored { watch: learned::migrate(&bytes, file)?.unwrap_or(stored.watch), ..stored }))
+    Ok(Some(Stored {
+        watch: service_migration::migrate(&bytes, file)?.unwrap_or(stored.watch),
+        ..stored
+    }))
 }
 
 #[cfg(test)]

@@ -10,17 +10,16 @@ use axum::{Extension, Json, body::Body, extract::State, http::StatusCode};
 use data_encoding::HEXLOWER;
 use node_api::{
     Failure,
-    internal::LogEnd,
     requests::Acceptance,
-    views::{EvidenceTextView, checks::TrialView, envelope::read, find_peer},
+    views::{EvidenceTextView, checks::TrialView, envelope::read, find_peer, service::LogEnd},
 };
 use protocol::{
     agent::Agent,
     codec,
     document::{Selector, signatures::OperatorSignature},
-    internal::{LogRequest, SignedLogRequest},
     record::{
         check_request::{CheckRequest, SignedCheckRequest},
+        log_request::{LogRequest, SignedLogRequest},
         operator_command::{Action, Order, SignedOrder, with_change},
     },
     types::{
@@ -197,8 +196,7 @@ pub(super) async fn submit(
     }
     if form.text("do") == "log" {
         let request = codec::decode(&order).map_err(malformed)?;
-        let hosts = live.hosts.as_ref().ok_or_else(|| not_found("action", "log"))?;
-        let logs = hosts.read_log(SignedLogRequest { request, signature }).await?;
+        let logs = live.hosts.read_log(SignedLogRequest { request, signature }).await?;
         let said = "Passwords and the addresses of visitors are hidden.";
         return Ok(Json(json!({ "said": said, "text": LogEnd::joined(&logs) })));
     }

@@ -3,13 +3,16 @@
 use super::resource::Parameters;
 use crate::{
     backend::{Backend, Fetched},
-    internal::ServiceHosts,
+    service_hosts::ServiceHosts,
 };
 use axum::http::Uri;
 use futures::future::join_all;
-use node_api::internal::{ChosenService, ServiceAnswers};
 use node_api::views::{
-    StepOutputView, check_history::hosts_running, discovery::FoundService, find_peer,
+    StepOutputView,
+    check_history::hosts_running,
+    discovery::FoundService,
+    find_peer,
+    service::{ChosenService, ServiceAnswers},
     services::ServiceRow,
 };
 use node_host::survey::Survey;
@@ -149,7 +152,7 @@ fn questions(agent: &Agent, uri: &Uri, query: &Parameters) -> Option<(Vec<PeerId
 impl FromHosts {
     pub(super) async fn gather(
         backend: &dyn Backend,
-        services: Option<&dyn ServiceHosts>,
+        services: &dyn ServiceHosts,
         uri: &Uri,
         is_first_page: bool,
     ) -> Self {
@@ -177,9 +180,7 @@ impl FromHosts {
         let period = period(&backend.agent(), now, &query);
         let is_service = uri.path() == "/services" && !query.text("name").is_empty();
         // The page itself says why there is no such service.
-        if let Some(services) = services
-            && let Some(Ok(chosen)) = is_service.then(|| chosen_service(&backend.agent(), &query))
-        {
+        if let Some(Ok(chosen)) = is_service.then(|| chosen_service(&backend.agent(), &query)) {
             let answers = services.service((chosen.peer, chosen.row.name, period), OUTPUT_WITHIN);
             found.service = answers.await.map(|it| (chosen.peer, it));
         }

@@ -8,7 +8,7 @@ use super::{
     from_hosts::FromHosts,
     resource::{Parameters, Resource, has},
 };
-use crate::{backend::Backend, error::ApiError, internal::ServiceHosts};
+use crate::{backend::Backend, error::ApiError, service_hosts::ServiceHosts};
 use axum::{
     http::{HeaderMap, StatusCode, Uri, header},
     response::{
@@ -49,7 +49,7 @@ pub(super) type Render = fn(&Agent, Now, &Uri, &FromHosts) -> Result<Resource, A
 
 pub(super) struct Live {
     backend: Arc<dyn Backend>,
-    pub(super) hosts: Option<Arc<dyn ServiceHosts>>,
+    pub(super) hosts: Arc<dyn ServiceHosts>,
     watched: Mutex<BTreeMap<String, watch::Sender<Arc<Resource>>>>,
     watchers: Arc<Semaphore>,
     /// When the next reader may lock the agent.
@@ -59,7 +59,7 @@ pub(super) struct Live {
 }
 
 impl Live {
-    pub(super) fn new(backend: Arc<dyn Backend>, hosts: Option<Arc<dyn ServiceHosts>>) -> Self {
+    pub(super) fn new(backend: Arc<dyn Backend>, hosts: Arc<dyn ServiceHosts>) -> Self {
         let watchers = Arc::new(Semaphore::new(WATCHERS_MAX));
         Self {
             backend,
@@ -94,7 +94,7 @@ impl Live {
     async fn render(&self, render: Render, uri: Uri) -> Result<Arc<Resource>, ApiError> {
         self.backend.refresh_health().await;
         let is_first = uri.path() == "/" && super::pages::is_empty(&self.backend.agent());
-        let found = FromHosts::gather(&*self.backend, self.hosts.as_deref(), &uri, is_first).await;
+        let found = FromHosts::gather(&*self.backend, &*self.hosts, &uri, is_first).await;
         self.read(move |agent, now| render(agent, now, &uri, &found)).await?.map(Arc::new)
     }
 

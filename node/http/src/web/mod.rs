@@ -16,7 +16,6 @@ pub mod from_hosts;
 mod live;
 mod metrics;
 pub mod pages;
-#[doc(hidden)]
 pub mod phones;
 mod resource;
 pub mod routes;

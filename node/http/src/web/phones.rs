@@ -7,9 +7,9 @@ use crate::{
     client::Caller,
     error::ApiError,
     guard,
-    internal::ServiceHosts,
     lease::while_allowed,
     listener,
+    service_hosts::ServiceHosts,
     state::Shared,
     tls::{Files, Tls},
 };
@@ -26,34 +26,16 @@ use std::{net::SocketAddr, num::NonZeroUsize, sync::Arc};
 const PER_SECOND: Option<NonZeroUsize> = NonZeroUsize::new(50);
 
 /// Serves browsers until the agent stops. An error says why it can't begin.
-pub async fn serve(backend: Arc<dyn Backend>, at: SocketAddr, files: Files) -> Result<(), String> {
-    serve_with(backend, None, at, files).await
-}
-
-pub(crate) mod internal {
-    use super::{Arc, Backend, Files, ServiceHosts, SocketAddr};
-
-    /// With all parts of the page of a service.
-    pub async fn serve_phones(
-        backend: Arc<dyn Backend>,
-        hosts: Arc<dyn ServiceHosts>,
-        at: SocketAddr,
-        files: Files,
-    ) -> Result<(), String> {
-        super::serve_with(backend, Some(hosts), at, files).await
-    }
-}
-
-async fn serve_with(
+pub async fn serve_phones(
     backend: Arc<dyn Backend>,
-    hosts: Option<Arc<dyn ServiceHosts>>,
+    hosts: Arc<dyn ServiceHosts>,
     at: SocketAddr,
     files: Files,
 ) -> Result<(), String> {
     let tls = Tls::of(files)?;
     let socket = tokio::net::TcpListener::bind(at).await;
     let socket = socket.map_err(|error| format!("cannot listen on {at}: {error}"))?;
-    let routes = routes::routes_with(&backend, hosts);
+    let routes = routes::routes(&backend, hosts);
     let authenticator = Authenticator::new(at, None, &[]).with_rate(PER_SECOND);
     let shared = Arc::new(Shared::new(backend, authenticator, Vec::new()));
     let state = (Arc::clone(&shared), Arc::new(Challenges::new()));

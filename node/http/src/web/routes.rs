@@ -12,7 +12,7 @@ use crate::{
     error::{ApiError, no_such_path},
     guard::wants_page,
     integrations::gotel,
-    internal::ServiceHosts,
+    service_hosts::ServiceHosts,
     state::Shared,
 };
 use axum::{
@@ -41,26 +41,7 @@ const PAGES: [&str; 12] = [
 
 type Server = State<Arc<Shared>>;
 
-pub fn routes(backend: &Arc<dyn Backend>) -> Router<Arc<Shared>> {
-    routes_with(backend, None)
-}
-
-pub(crate) mod internal {
-    use super::{Arc, Backend, Router, ServiceHosts, Shared};
-
-    /// With all parts of the page of a service.
-    pub fn web_routes(
-        backend: &Arc<dyn Backend>,
-        hosts: Arc<dyn ServiceHosts>,
-    ) -> Router<Arc<Shared>> {
-        super::routes_with(backend, Some(hosts))
-    }
-}
-
-pub(super) fn routes_with(
-    backend: &Arc<dyn Backend>,
-    hosts: Option<Arc<dyn ServiceHosts>>,
-) -> Router<Arc<Shared>> {
+pub fn routes(backend: &Arc<dyn Backend>, hosts: Arc<dyn ServiceHosts>) -> Router<Arc<Shared>> {
     let router = PAGES.iter().fold(Router::new(), |router, path| router.route(path, get(page)));
     api::ENDPOINTS
         .iter()

@@ -74,7 +74,6 @@ pub fn seal(public_key: &[u8; 32], value: &[u8]) -> Result<Vec<u8>, IdentityErro
 }
 
 /// Encrypts a value for a new key. Returns the result, and that key, which each recipient gets through [`seal`].
-#[doc(hidden)]
 pub fn seal_shared(value: &[u8]) -> Result<(Vec<u8>, Zeroizing<[u8; 32]>), IdentityError> {
     let seed = Zeroizing::new(rand::random());
     Ok((seal(&PeerKey::from_seed(&seed).public_key(), value)?, seed))
@@ -169,7 +168,6 @@ impl PeerKey {
     }
 
     /// Decrypts a result of [`seal_shared`], with its key as it was sealed for this host.
-    #[doc(hidden)]
     pub fn unseal_shared(&self, own: &[u8], shared: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
         Self::from_seed(self.unseal(own)?.as_slice().try_into().ok()?).unseal(shared)
     }

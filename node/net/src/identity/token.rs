@@ -64,7 +64,6 @@ impl Token {
     }
 
     /// Like [`Self::with_addresses`], with room for several networks. Older releases read them all.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_all_addresses(mut self, addresses: impl IntoIterator<Item = SocketAddr>) -> Self {
         self.addresses = addresses.into_iter().take(ALL_ADDRESSES_MAX).collect();

@@ -1,7 +1,7 @@
 //! Shows times in tables as an age, such as `5m`.
 
 use protocol::types::{
-    internal::clock_times::with_clock_times,
+    clock_times::with_clock_times,
     time::{Timestamp, format_span},
 };
 use std::time::{Duration, SystemTime, UNIX_EPOCH};

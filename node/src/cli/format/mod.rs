@@ -8,8 +8,10 @@ pub(crate) mod yaml;
 
 use crate::cli::arguments::common::{Format, Shown};
 use node_api::{Exit, Failure};
-use protocol::text::printable;
-use protocol::types::internal::text_order::{in_order, reorders_text};
+use protocol::{
+    text::printable,
+    types::text_order::{in_order, reorders_text},
+};
 use serde_json::Value;
 use std::io::{self, IsTerminal, Write};
 

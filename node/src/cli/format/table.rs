@@ -1,6 +1,6 @@
 //! Text tables for people, without borders.
 
-use protocol::types::internal::text_order::in_order;
+use protocol::types::text_order::in_order;
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::io::IsTerminal;

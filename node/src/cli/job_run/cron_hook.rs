@@ -9,7 +9,7 @@ use crate::cli::format;
 use data_encoding::HEXLOWER;
 use node_api::{Exit, Failure};
 use node_host::survey::crontabs::read_by_cron;
-use node_import::internal::{runs_twice, without_hook};
+use node_import::{runs_twice, without_hook};
 use serde::{Deserialize, Serialize};
 use std::{
     ffi::{OsStr, OsString},

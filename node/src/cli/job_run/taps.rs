@@ -3,7 +3,7 @@
 //! The shell writes them to pipes of the wrapper, which it opens by their paths in `/proc`. So the programs of the job
 //! inherit no further descriptor, and get the same arguments, standard output and exit codes.
 
-use node_import::internal::{discarded_errors, end_of_guards};
+use node_import::{discarded_errors, end_of_guards};
 use rustix::io::ioctl_fionread;
 use std::{
     ffi::{OsStr, OsString},

@@ -59,7 +59,7 @@ pub(super) fn run(data: &Path, stage: HookStage) -> Result<(), Failure> {
     }
     let holds = holds::of_this_host(data).unwrap_or_default();
     holds.iter().for_each(|hold| format::message(&format!("Hearten: {}", hold.sentence())));
-    updates::internal::exclude_with(&HoldRow::versions(&holds), &further).map_err(failed)
+    updates::exclude(&HoldRow::versions(&holds), &further).map_err(failed)
 }
 
 fn failed(error: io::Error) -> Failure {

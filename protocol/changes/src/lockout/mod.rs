@@ -9,7 +9,7 @@
 
 mod admins;
 mod firewall;
-mod ipsets;
+pub mod ipsets;
 mod lifeline;
 mod network;
 mod packet;
@@ -20,16 +20,10 @@ mod tables;
 mod tests;
 mod watch;
 
-/// Items for Hearten's own crates.
-pub mod internal {
-    pub use super::{admins::DeviceKind, packet::without_map};
-
-    pub mod ipsets {
-        pub use super::super::ipsets::{add, members, names_in, script, table_id};
-    }
-}
-
 pub use network::Network;
 pub use routing::{Address, Entry, EntryKind, Link, Routing};
 pub use tables::{Table, TableId, Tables, parse_iptables, parse_nftables};
 pub use watch::{Contact, Contacts, Lockout, Look, Watch};
+
+pub use admins::DeviceKind;
+pub use packet::without_map;

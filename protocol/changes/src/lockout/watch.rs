@@ -7,7 +7,7 @@ use super::{
     firewall,
     network::Network,
 };
-use protocol_types::{id::PeerId, internal::shared_change::EditId};
+use protocol_types::{id::PeerId, shared_change::EditId};
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -12,7 +12,7 @@ use crate::{
     version::Kind,
 };
 use protocol_types::{
-    internal::risk::{Risk, RiskId, RiskKind},
+    risk::{Risk, RiskId, RiskKind},
     time::Timestamp,
 };
 use std::cell::LazyCell;

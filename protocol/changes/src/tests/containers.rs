@@ -186,10 +186,9 @@ fn change_of_a_container_explains_the_failure_of_one_in_its_network() {
 #[test]
 fn stopped_container_is_left_alone() {
     for (stopped, expected) in [("worker", &["app"][..]), ("app", &[])] {
-        let plan = |_: &[Undo]| {
-            Ok(plan::Plan { stopped: [stopped.to_owned()].into(), ..Default::default() })
-        };
-        let found = after_up_with(TYPO, TYPO).failure(|it| ranking::findings_with_plans(it, &plan));
+        let plan =
+            |_: &[Undo]| Ok(Plan { stopped: [stopped.to_owned()].into(), ..Default::default() });
+        let found = after_up_with(TYPO, TYPO).failure(|it| findings_with_plans(it, &plan));
         assert_eq!(Vec::from_iter(found.undo.iter().map(|it| &it.path)), expected);
     }
 }
@@ -246,9 +245,9 @@ fn rules_of_a_container_are_no_change_of_the_firewall() {
 #[test]
 fn removed_image_is_only_advised_if_it_has_a_tag_to_pull() {
     for (image, is_advised) in [("shop:2 bb", true), ("shop:1 bb", false)] {
-        let gone = |_: &[Undo]| Err(std::io::Error::other(plan::Obstacle::RemovedImage).into());
+        let gone = |_: &[Undo]| Err(std::io::Error::other(Obstacle::RemovedImage).into());
         let server = after_up(&[["shop:1 aa", image]]);
-        let text = server.failure(|it| ranking::findings_with_plans(it, &gone)).diagnosis.text();
+        let text = server.failure(|it| findings_with_plans(it, &gone)).diagnosis.text();
         assert!(text.contains("its earlier image was removed"), "{text}");
         assert_eq!(text.contains("To go back, set its image"), is_advised, "{text}");
     }

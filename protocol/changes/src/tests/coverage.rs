@@ -20,7 +20,7 @@ fn each_gap_has_its_reason() {
         let mut server = Server::with_application();
         change(&mut server);
         let shop = ("shop", &server.services["shop.service"]);
-        let gaps = internal::coverage_of(&server.history, shop, Some("no archive has it")).gaps;
+        let gaps = coverage_of(&server.history, shop, Some("no archive has it")).gaps;
         let fits = gaps.iter().zip(expected).all(|(gap, start)| gap.starts_with(start));
         assert!(fits && gaps.len() == expected.len(), "{gaps:?}");
     }
@@ -32,7 +32,6 @@ fn data_and_the_files_of_others_are_not_counted() {
     server.write("/srv/shop/app.py", "pass", 1);
     server.write("/srv/shop/orders.json", "[]", 1);
     server.shop().written.insert("/srv/shop/orders.json".to_owned());
-    let found =
-        internal::coverage_of(&server.history, ("shop", &server.services["shop.service"]), None);
+    let found = coverage_of(&server.history, ("shop", &server.services["shop.service"]), None);
     assert_eq!((found.files, found.gaps), (2, Vec::new()));
 }

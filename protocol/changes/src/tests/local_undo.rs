@@ -1,7 +1,7 @@
 //! The choices of `hearten undo`.
 
 use super::*;
-use crate::internal::{LocalUndo, NoWayBack, Plan, Record, UndoRequest};
+use crate::{LocalUndo, NoWayBack, Plan, Record, UndoRequest};
 
 impl Server {
     fn by_root(

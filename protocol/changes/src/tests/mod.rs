@@ -12,12 +12,7 @@ mod unloaded;
 mod way_back;
 mod writers;
 
-use crate::{
-    internal::{Author, Relations, Touch, TouchKind},
-    log_lines::*,
-    redaction::Privacy,
-    *,
-};
+use crate::{Author, Relations, Touch, TouchKind, log_lines::*, redaction::Privacy, *};
 use protocol_types::time::Timestamp;
 use std::collections::BTreeSet;
 
@@ -108,7 +103,7 @@ struct Server {
     services: Services,
     involved: Vec<ServiceNow>,
     shortages: Vec<String>,
-    hosts: internal::HostNames,
+    hosts: HostNames,
     last_outage: Option<[Timestamp; 2]>,
 }
 

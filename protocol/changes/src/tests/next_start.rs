@@ -1,7 +1,7 @@
 //! The risks of the next start.
 
 use super::*;
-use crate::internal::{Lack, NextStart, Outlook, OwnTest, StartHost, TestRun};
+use crate::{Lack, NextStart, Outlook, OwnTest, StartHost, TestRun};
 
 const SETTINGS: &str = "/srv/shop/shop.conf";
 

@@ -1,7 +1,7 @@
 //! Passwords in the forms that real programs have for them.
 
 use super::*;
-use crate::internal::{Given, shown_command};
+use crate::{Given, shown_command};
 
 const CLOSED: &str = "/etc/nginx/closed/";
 

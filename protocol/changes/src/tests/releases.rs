@@ -67,7 +67,7 @@ fn release_has_another_password_only_if_a_line_has_swapped_one() {
             false,
         ),
     ] {
-        assert_eq!(internal::has_replaced_password(path, [before, after]), expected, "{path}");
+        assert_eq!(has_replaced_password(path, [before, after]), expected, "{path}");
     }
 }
 
@@ -172,7 +172,6 @@ fn undo_that_was_put_back_is_not_the_author() {
 
 #[test]
 fn plan_names_its_paths_and_keeps_what_looks_like_the_files_of_a_service() {
-    use internal::{Obstacle, Operation, Plan};
     let (mut server, mut plan) = (Server::new(), Plan::in_folder("/srv/shop".as_ref()));
     server.shop().written.insert("/srv/shop/pages/home.md".to_owned());
     for path in ["a.md", "b.py", "c.py", "pages/view.py"] {

@@ -1,7 +1,7 @@
 //! Which changes the next start of the shop would load.
 
 use super::*;
-use crate::internal::{LoadTimes, NewerFile, NextLoad};
+use crate::{LoadTimes, NewerFile, NextLoad};
 use std::collections::BTreeMap;
 
 const SHOP_USER: u32 = 33;

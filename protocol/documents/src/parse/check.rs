@@ -4,12 +4,12 @@ use crate::{
     Check,
     check::Override,
     parse::{overrides::overrides, part::Part, reader::Reader},
-    released::stored_checks::written_check,
     spec::{
         ProbeSpec, ServiceSpec,
         check::{CheckSpec, OverrideSpec, every, stale_after},
         field::FromTable,
     },
+    stored::from_check_spec::written_check,
 };
 use protocol_types::{id::Name, time::format_span};
 use std::collections::BTreeMap;

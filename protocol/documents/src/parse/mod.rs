@@ -32,7 +32,7 @@ pub(crate) mod secret;
 mod selector;
 pub(crate) mod service_hours;
 mod smtp;
-pub(crate) mod standing_approval;
+pub mod standing_approval;
 pub(crate) mod step;
 pub(crate) mod stream;
 pub(crate) mod table;
@@ -44,9 +44,9 @@ use crate::{
     bundle::{BUNDLE_BYTES_MAX, Source},
     parse::part::{Parsed, Part},
     problem::{Lines, Problem, Problems, Report, did_you_mean, quoted, shown},
-    released::stored_documents::written_document,
     schema::Table,
     spec::{Spec, check::CHECK, field::FromTable},
+    stored::from_spec::written_document,
     test::Test,
 };
 use protocol_types::format::Format;
@@ -94,7 +94,7 @@ pub(crate) fn read(
     source: &Source,
     format: Option<Format>,
 ) -> Result<(Vec<Parsed>, Vec<Test>), Problems> {
-    if format.is_none_or(|format| format >= protocol_types::internal::since::LARGE_MESHES)
+    if format.is_none_or(|format| format >= protocol_types::since::LARGE_MESHES)
         && crate::host_index::file::Index::in_source(source).is_some()
     {
         return Ok(Default::default());
@@ -171,23 +171,6 @@ pub const ALL_TABLES: &[&Table] = &[
     &agentless_host::AGENTLESS,
     &stream::STREAM,
     &secret::SECRET,
-    &mesh_settings::REMOVE,
-    &test::TEST,
-];
-
-/// The tables of release 0.1.0.
-#[deprecated = "use `ALL_TABLES`, which also has later tables"]
-pub const TABLES: [&Table; 12] = [
-    &CHECK,
-    &runbook::RUNBOOK,
-    &notifier::NOTIFIER,
-    &limits::LIMITS,
-    &mesh_settings::MESH,
-    &ladder::LADDER,
-    &maintenance::MAINTENANCE,
-    &host::HOST,
-    &agentless_host::AGENTLESS,
-    &stream::STREAM,
     &mesh_settings::REMOVE,
     &test::TEST,
 ];

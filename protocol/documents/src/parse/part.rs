@@ -17,7 +17,6 @@ pub struct Parsed {
 }
 
 impl Parsed {
-    #[doc(hidden)]
     pub const fn spec(&self) -> &Spec {
         &self.spec
     }
@@ -25,11 +24,6 @@ impl Parsed {
     /// Whether the document is a check that says in which time zone its job runs.
     pub fn has_time_zone(&self) -> bool {
         self.parts.contains_key(&Part::TimeZone)
-    }
-
-    /// Whether the document is a check that sets `fail_after`, itself or in an override.
-    pub fn sets_fail_after(&self) -> bool {
-        self.parts.contains_key(&Part::FailAfter)
     }
 
     /// Reports `${secret:…}` in a URL or a message, where it would be sent as it is. Formats 4 and 5 accept that, so

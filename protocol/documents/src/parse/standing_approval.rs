@@ -5,7 +5,7 @@ use super::{
     reader::Reader,
 };
 use crate::schema::{DURATION, Form, Value, table, words};
-use protocol_types::internal::{
+use protocol_types::{
     healing::{RepairClaim, RepairKind},
     shared_change::EditId,
 };

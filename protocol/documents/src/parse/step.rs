@@ -17,7 +17,7 @@ use crate::{
 };
 use protocol_types::{
     format::{Feature, Format},
-    internal::since,
+    since,
 };
 use std::{collections::BTreeMap, time::Duration};
 

@@ -9,22 +9,19 @@ use crate::{
     By,
     problem::{Lines, did_you_mean},
     schema::{DURATION, DURATION_OR_ZERO, Form, Value, table, words},
+    spec::field::FromTable,
     test::{
-        About, Ending, Expected, Given, Happens, HostEvent, OperatorAction, Place, Played, Stands,
-        Test, Turn, What, Worker,
+        About, Ending, Expected, Given, GivenStatus, Happens, HostEvent, OperatorAction, Place,
+        Played, Setup, Stands, Test, Turn, What, Worker,
     },
 };
-use crate::{
-    spec::field::FromTable,
-    test::{GivenStatus, Setup},
-};
-use protocol_types::time::Timestamp;
 use protocol_types::{
     id::{Labels, Name, parse_label},
     incident_state::IncidentState,
-    internal::service_status::ServiceStatus,
     outcome::Outcome,
     refusal::Refusal,
+    service_status::ServiceStatus,
+    time::Timestamp,
     verdict::Verdict,
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};

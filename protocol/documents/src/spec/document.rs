@@ -46,7 +46,6 @@ documents! {
 
 impl Spec {
     /// The selectors of a document that choose hosts, each with the name of what they belong to.
-    #[doc(hidden)]
     pub fn host_selectors(&self) -> Vec<(String, &Selector)> {
         match self {
             Self::Check(check) => {
@@ -81,7 +80,6 @@ impl Spec {
     }
 
     /// Whether a `where` in it has the key `host`.
-    #[doc(hidden)]
     pub fn selects_by_name(&self) -> bool {
         let has_key = |selector: &Selector| selector.0.contains_key(HOST_LABEL);
         if let Some(ChannelSpec::Route(routes)) = self.as_notifier().map(|it| it.channel.spec()) {

@@ -7,7 +7,7 @@ use crate::{
     parse::{forms::parse_size, reader::Reader},
     secret::SharedValue,
 };
-use protocol_types::{id::Name, internal::service_status::ServiceStatus};
+use protocol_types::{id::Name, service_status::ServiceStatus};
 use std::{collections::BTreeSet, time::Duration};
 
 /// A struct that `table!` has declared.

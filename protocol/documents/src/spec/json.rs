@@ -60,7 +60,7 @@ impl JsonSpec {
     }
 
     /// The stored form has only whole limits that are not negative.
-    pub(crate) fn to_released(&self) -> JsonTest {
+    pub(crate) fn to_stored(&self) -> JsonTest {
         let whole = |limit: Option<Number>| limit?.0.to_string().parse().ok();
         JsonTest {
             at: self.at.clone(),

@@ -1,13 +1,13 @@
-//! Specs: what the documents mean. Only Hearten's own crates use them.
+//! Specs: what the documents mean.
 //!
 //! A spec is never stored. The log has the signed text, and each host parses it again. So a new key
-//! is one row in a `table!`, and changes no stored byte and no released type.
+//! is one row in a `table!`, and changes no stored byte.
 //!
 //! - `check` has the keys of all checks, and `kinds` has a file for each kind.
 //! - `service` and `each` tie a check to what a host runs.
 //! - `field` lists the types that a row can have.
 //! - The specs of the other documents are next to their readers in `parse`. Each contains its
-//!   released part, and a field for each later key.
+//!   stored part, and a field for each later key.
 //! - A table within a document, such as `breaker`, gets a spec of its own with its first new key.
 
 pub(crate) mod check;
@@ -15,7 +15,7 @@ pub(crate) mod connection;
 mod document;
 mod each;
 pub(crate) mod field;
-pub(crate) mod items;
+pub mod items;
 mod json;
 pub(crate) mod kind;
 pub(crate) mod kinds;
@@ -37,7 +37,7 @@ pub use crate::{
         step::StepSpec,
         stream::StreamSpec,
     },
-    released::{
+    stored::{
         channel::ChannelSpec,
         runbook::{ActionSpec, OnSpec},
     },

@@ -11,9 +11,9 @@ use crate::By;
 use protocol_types::{
     id::{Labels, Name},
     incident_state::IncidentState,
-    internal::service_status::ServiceStatus,
     job::Signal,
     outcome::Outcome,
+    service_status::ServiceStatus,
     verdict::Verdict,
     word_enum,
 };
@@ -85,7 +85,6 @@ pub enum Happens {
 
 /// How the mesh of a test is built.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Setup {
     /// The first one leads. If there are none, all hosts may vote.
     pub voters: Vec<Name>,
@@ -107,7 +106,6 @@ pub(crate) struct GivenStatus {
 }
 
 impl Test {
-    #[doc(hidden)]
     pub fn status_of(&self, given: &Given) -> Option<ServiceStatus> {
         let Happens::Check { check, .. } = &given.what else { return None };
         let mut all = self.setup()?.statuses.iter();
@@ -139,9 +137,6 @@ word_enum! {
         Back = "back",
     }
 }
-
-#[deprecated = "use `HostEvent`"]
-pub type Fate = HostEvent;
 
 word_enum! {
     pub enum OperatorAction {

@@ -14,7 +14,6 @@ mod impossible_steps;
 mod notifiers;
 mod single_results;
 
-#[doc(hidden)]
 pub use impossible_steps::impossible_steps;
 
 use crate::{
@@ -56,7 +55,6 @@ pub fn parse_bundle(bundle: &Bundle) -> Result<Vec<Parsed>, Problems> {
 }
 
 /// Like [`parse_bundle`], and refuses the keys that a mesh of this format doesn't have yet.
-#[doc(hidden)]
 pub fn parse_bundle_in(bundle: &Bundle, format: Format) -> Result<Vec<Parsed>, Problems> {
     let mut bytes = 0_usize;
     let mut parsed = Vec::new();
@@ -116,7 +114,6 @@ pub fn validate(
 }
 
 /// The stored documents after a valid change.
-#[doc(hidden)]
 pub fn stored_after(
     current: &BTreeMap<DocumentKey, Document>,
     parsed: &[Parsed],
@@ -128,7 +125,6 @@ pub fn stored_after(
 }
 
 /// Like [`validate`], for specs.
-#[doc(hidden)]
 pub fn validate_specs(current: &Specs, parsed: &[Parsed]) -> Result<Specs, Problems> {
     let mut after = current.clone();
     let mut bundle: BTreeMap<DocumentKey, usize> = BTreeMap::new();

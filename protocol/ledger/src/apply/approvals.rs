@@ -38,20 +38,17 @@ impl Incident {
     }
 
     /// Whether a person is asked about `hearten repair undo`.
-    #[doc(hidden)]
     pub fn asks_for_undo(&self) -> bool {
         let asked = self.asked.and_then(|asked| self.step(asked.step));
         !self.state.is_over() && asked.is_some_and(|step| step.is_undo())
     }
 
     /// Whether it waits for an answer, or has run out of steps.
-    #[doc(hidden)]
     pub fn needs_person(&self) -> bool {
         self.asked.is_some() || self.state == IncidentState::HandedOver
     }
 
     /// Whether an undo is approved, and has not ended.
-    #[doc(hidden)]
     pub fn has_approved_undo(&self) -> bool {
         self.is_undoing()
             || (self.approved.contains_key(&self.next_step_index)
@@ -59,7 +56,6 @@ impl Incident {
     }
 
     /// Whether its runbook could only have undone a change, and no step has run.
-    #[doc(hidden)]
     pub fn has_only_skipped_undo(&self) -> bool {
         let only_undoes = self
             .plan
@@ -68,7 +64,6 @@ impl Incident {
         only_undoes && self.attempts.is_empty() && self.next_step().is_none()
     }
 
-    #[doc(hidden)]
     pub fn is_undoing(&self) -> bool {
         self.in_flight()
             .and_then(|attempt| self.step(attempt.step))

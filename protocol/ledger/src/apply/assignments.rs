@@ -11,9 +11,9 @@ use crate::{
 use protocol_documents::{By, Step};
 use protocol_types::{
     fault_injection::{self, InjectedBug},
+    healing::RepairClaim,
     id::{IncidentId, PeerId},
     incident_state::IncidentState,
-    internal::healing::RepairClaim,
     member::MemberStatus,
     outcome::Part,
     refusal::Refusal,

@@ -4,8 +4,8 @@ use super::assignments::may_assign;
 use crate::Ledger;
 use protocol_documents::Step;
 use protocol_types::{
+    healing::RepairClaim,
     id::{IncidentId, PeerId},
-    internal::healing::RepairClaim,
     refusal::Refusal,
     time::Timestamp,
 };

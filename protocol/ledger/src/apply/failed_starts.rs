@@ -8,9 +8,7 @@ use crate::{
     Ledger,
     incident::{Fact, Incident},
 };
-use protocol_types::{
-    incident_state::IncidentState, internal::since, outcome::Outcome, time::Timestamp,
-};
+use protocol_types::{incident_state::IncidentState, outcome::Outcome, since, time::Timestamp};
 use std::time::Duration;
 
 const FIRST_WAIT: Duration = Duration::from_secs(15);
@@ -27,7 +25,6 @@ pub fn wait_after_failed_starts(retries: u32) -> Duration {
 impl Ledger {
     /// When the first step may run again, if that is `hearten repair` and has not helped. The wait doubles each
     /// time, unless something that the service may need `has_recovered`.
-    #[doc(hidden)]
     pub fn next_start_at(&self, incident: &Incident, has_recovered: bool) -> Option<Timestamp> {
         let last = incident.last_attempt()?;
         // A service can also end some seconds after a good start.
@@ -70,7 +67,6 @@ impl Ledger {
     }
 
     /// Whether this step only asks for a start that a recipe has declined.
-    #[doc(hidden)]
     pub fn may_skip_start(&self, step: &protocol_documents::Step) -> bool {
         self.format >= since::RELEASES
             && step.is_built_in_repair()
@@ -81,7 +77,6 @@ impl Ledger {
 
 impl Incident {
     /// Whether the question about the next step is from before the latest try of the start.
-    #[doc(hidden)]
     pub fn has_earlier_question(&self) -> bool {
         self.restarts > 0
             && self.ladder().is_none()

@@ -1,12 +1,12 @@
 //! Switches the mesh to a newer format when all hosts support it.
 
-use crate::{Ledger, released::older_documents::mark_written_values};
+use crate::{Ledger, documents::before_marks::mark_written_values};
 use protocol_records::{Record, proposal::Proposal};
 use protocol_types::{
     format::{Feature, Format},
-    internal::since,
     refusal::Refusal,
     schedule::{Schedule, older_formats},
+    since,
 };
 
 impl Ledger {
@@ -90,7 +90,7 @@ pub(crate) fn raise_format(ledger: &mut Ledger, record: &Record) {
             && from < since::STABLE_SELECTION
             && common >= since::STABLE_SELECTION
         {
-            ledger.new.upgraded_from = Some(from);
+            ledger.upgraded_from = Some(from);
             crate::name_labels::keep_selections(
                 ledger,
                 from,
@@ -100,7 +100,7 @@ pub(crate) fn raise_format(ledger: &mut Ledger, record: &Record) {
         }
         if ledger.has(Feature::TimeToStart) && !had_marks {
             mark_written_values(ledger);
-            ledger.later.since_index = ledger.position.index;
+            ledger.format_6_index = ledger.position.index;
         }
     }
     if may_change_hosts {

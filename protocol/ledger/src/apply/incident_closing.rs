@@ -1,10 +1,9 @@
 //! Applies records that end incidents: resolved, closed by an operator, or ended with their storm.
 
-use crate::incident::Reboot;
 use crate::{
     Ledger,
     apply::notification_routing,
-    incident::{Fact, Incident, Notice, NotificationKind},
+    incident::{Fact, Incident, Notice, NotificationKind, Reboot},
     incident_store::{IncidentStore, step_on_peer},
     jobs::{self, Telling},
     outcome::{Context, Effect, Outcome},
@@ -15,7 +14,7 @@ use protocol_types::{
     format::Feature,
     id::{IncidentId, Name},
     incident_state::IncidentState,
-    internal::since,
+    since,
     time::Timestamp,
 };
 use std::collections::BTreeSet;
@@ -94,7 +93,7 @@ pub(crate) fn close(
     id: IncidentId,
     reason: &str,
 ) -> Outcome {
-    let was_cut_off = ledger.new.cut_off.take_if(|known| known.storm == id).is_some();
+    let was_cut_off = ledger.cut_off.take_if(|known| known.storm == id).is_some();
     if was_cut_off || ledger.brake.is_some_and(|brake| brake.incident == Some(id)) {
         // Closing the incident of a storm releases the brake, as `hearten unfreeze` does.
         ledger.brake = None;

@@ -5,7 +5,7 @@ use crate::{
     Ledger,
     apply::{
         approvals, ladders,
-        notification_routing::{self, notify_people},
+        notification_routing::{self, notify_people, recipients_of},
         notifier_failures, severity,
     },
     incident::{
@@ -406,7 +406,7 @@ pub(crate) fn skip_step(
     let returning = matches!(refusal, Refusal::Returning { .. }) && incident.trigger.is_silence();
     // Only the affected host knows whether it has something to undo, and whether a restart could help.
     let is_needless = incident.next_step().is_some_and(|step| {
-        use protocol_types::internal::since::{CHANGES, SERVING};
+        use protocol_types::since::{CHANGES, SERVING};
         (ledger.format >= CHANGES && step.is_undo())
             || (ledger.format >= SERVING && step.is_restart())
             || ledger.may_skip_start(step)
@@ -444,4 +444,14 @@ pub(crate) fn restart(ledger: &mut Ledger, context: &Context, id: IncidentId) ->
     incident.held = None;
     incident.note(context.at, context.by, Fact::Restarted);
     Ok(Effect::Done)
+}
+
+/// Whether an incident reaches all people whom a further trigger on its host would reach, with the same urgency.
+pub fn reaches_people_of(ledger: &Ledger, incident: &Incident, trigger: &Trigger) -> bool {
+    let context =
+        Context { position: ledger.position(), at: ledger.last_at(), by: incident.opened_by };
+    draft_beside_others(ledger, &context, incident.peer, trigger).is_ok_and(|other| {
+        (other.severity, &other.owner) == (incident.severity, &incident.owner)
+            && recipients_of(ledger, &other).is_subset(&recipients_of(ledger, incident))
+    })
 }

@@ -10,9 +10,9 @@ use protocol_records::{Failing, Trigger};
 use protocol_types::{
     document_key::{DocumentKey, DocumentKind},
     id::{IncidentId, Labels, Name, PeerId},
-    internal::since,
     outcome::Part,
     refusal::Refusal,
+    since,
     time::Timestamp,
 };
 use std::collections::{BTreeMap, BTreeSet};

@@ -6,14 +6,11 @@ use crate::{
     outcome::{Context, Effect, Outcome},
 };
 use protocol_documents::Step;
-use protocol_types::{
-    id::IncidentId, incident_state::IncidentState, internal::since, refusal::Refusal,
-};
+use protocol_types::{id::IncidentId, incident_state::IncidentState, refusal::Refusal, since};
 
 /// A host can find a change, and lose it again before the question.
 const RETURNS_MAX: u32 = 3;
 
-#[doc(hidden)]
 impl Ledger {
     /// The place of an undo that was skipped, if no step has run and no one has answered a question since.
     pub fn skipped_undo(&self, incident: &Incident) -> Option<u32> {
@@ -41,7 +38,6 @@ impl Ledger {
     }
 }
 
-#[doc(hidden)]
 impl Incident {
     /// Whether a question follows this restart, instead of another try of the first step.
     pub fn returns_to_undo(&self, restart: &TimelineEntry) -> bool {

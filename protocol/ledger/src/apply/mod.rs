@@ -4,8 +4,8 @@ pub(crate) mod after_attempt;
 pub mod approvals;
 pub mod assignments;
 pub mod attempts;
-pub(crate) mod claims;
-pub(crate) mod failed_starts;
+pub mod claims;
+pub mod failed_starts;
 pub(crate) mod formats;
 pub(crate) mod hold_notifications;
 pub mod incident_closing;
@@ -28,15 +28,10 @@ use crate::{
     outcome::{Context, Effect, Outcome},
     package_holds, pauses, replacements, rollout, shared_undos, stream_offsets, voting,
 };
-use protocol_records::{
-    Author, Entry, Position, Record, Trigger,
-    internal::{AnyEntry, NewRecord, RecordFields},
-    token::TokenId,
-};
+use protocol_records::{Author, Entry, Position, Record, Trigger, token::TokenId};
 use protocol_types::{
     fault_injection::{self, InjectedBug},
     id::Name,
-    internal::envelope::Envelope,
     refusal::Refusal,
     time::Timestamp,
 };
@@ -55,17 +50,11 @@ impl Ledger {
     /// Applies one entry. An entry that cannot be used is refused with a reason, and changes
     /// nothing.
     pub fn apply(&mut self, position: Position, entry: &Entry) -> Outcome {
-        self.apply_any(position, &entry.clone().into())
-    }
-
-    /// Like [`Self::apply`], for an entry of any format.
-    #[doc(hidden)]
-    pub fn apply_any(&mut self, position: Position, entry: &AnyEntry) -> Outcome {
-        let released = entry.released_record();
+        let record = &entry.record;
         self.position = position;
         let is_outdated =
             clock_correction::rules::is_from_before_correction(self, position, entry.at);
-        if is_outdated && entry.author() == Author::Leader {
+        if is_outdated && record.author() == Author::Leader {
             let why = "it was decided before the time of the log was corrected".to_owned();
             return Err(Refusal::NotAllowed { by: entry.by, why });
         }
@@ -79,33 +68,25 @@ impl Ledger {
         };
         self.job_store.pass(self.last_at, at, position.term);
         let before = std::mem::replace(&mut self.last_at, at);
-        if self.mesh.is_none() && !matches!(released, Some(Record::Founded(_))) {
+        if self.mesh.is_none() && !matches!(record, Record::Founded(_)) {
             return Err(Refusal::NotFounded);
         }
         let is_stale =
             entry.term != position.term && !fault_injection::is_active(InjectedBug::StaleTermTaken);
-        if entry.author() == Author::Leader && is_stale {
+        if record.author() == Author::Leader && is_stale {
             return Err(Refusal::StaleTerm { decided: entry.term, appended: position.term });
         }
-        entry.check_format(self.format)?;
-        released.map_or(Ok(()), |record| formats::check_format(self, record))?;
+        record.check_format(self.format)?;
+        formats::check_format(self, record)?;
         let context = Context { position, at, by: entry.by };
-        let change =
-            released.and_then(|record| change_description::describe_change(self, &context, record));
-        let votes = released.and_then(|record| voting::votes_before(self, record));
-        let outcome = match &entry.record {
-            Envelope::Released(record) => {
-                self.apply_record(&context, record, &RecordFields::default())
-            }
-            Envelope::New(record) => self.apply_new_record(&context, record),
-        };
+        let change = change_description::describe_change(self, &context, record);
+        let votes = voting::votes_before(self, record);
+        let outcome = self.apply_record(&context, record);
         if let Some(change) = change.filter(|_| outcome.is_ok()) {
             self.changes.add(position.index, change);
         }
         if outcome.is_ok() {
-            if let Some(record) = released {
-                formats::raise_format(self, record);
-            }
+            formats::raise_format(self, record);
             formats::follow_settings(self);
             if let Some(before) = votes {
                 voting::remember_lost_votes(self, before, at);
@@ -113,49 +94,20 @@ impl Ledger {
             history_size::rules::count_history_bytes(self, entry, at);
             crate::former_members::delete_old_ones(self, before);
             if matches!(
-                released,
-                Some(
-                    Record::DocumentsApplied { .. }
-                        | Record::Ordered { .. }
-                        | Record::PeerLeft { .. }
-                )
+                record,
+                Record::DocumentsApplied { .. } | Record::Ordered { .. } | Record::PeerLeft { .. }
             ) {
                 alert_silences::apply::end_forbidden_silences(self, at);
             }
         }
-        if let Some(id) = entry.incident() {
+        if let Some(id) = record.incident() {
             self.incidents.index_incident(id);
         }
 
         outcome
     }
 
-    fn apply_new_record(&mut self, context: &Context, record: &NewRecord) -> Outcome {
-        match record {
-            NewRecord::Extended(record, _)
-                if matches!(record.author(), Author::Operators | Author::Founder) =>
-            {
-                let why = "the signatures of this record don't cover its further fields";
-                Err(Refusal::NotAllowed { by: context.by, why: why.to_owned() })
-            }
-            NewRecord::Extended(record, fields) => self.apply_record(context, record, fields),
-            NewRecord::StartedLocally(start) => local_starts::log(self, context, start),
-            NewRecord::PackagesHeld(bad) => package_holds::rules::begin(self, context, bad),
-            NewRecord::UpdateProgressed(it) => {
-                package_holds::rules::record_progress(self, context, it)
-            }
-            NewRecord::Announced(it) => crate::announcements::record(self, context, it),
-        }
-    }
-
-    fn apply_record(
-        &mut self,
-        context: &Context,
-        record: &Record,
-        fields: &RecordFields,
-    ) -> Outcome {
-        // Each field is named, so that a new one can't be forgotten.
-        let RecordFields { is_for_undo, edit, claim } = fields;
+    fn apply_record(&mut self, context: &Context, record: &Record) -> Outcome {
         match record {
             Record::Founded(founding) => trust::bootstrap(self, context, founding),
             Record::Ordered { order } => operator_commands::order(self, context, order),
@@ -185,7 +137,7 @@ impl Ledger {
             Record::EvidenceTaken { incident, evidence } => {
                 self.incidents.take_evidence(context, *incident, evidence)
             }
-            Record::Assigned { incident, attempt, step, part, worker, start_by, until } => {
+            Record::Assigned { incident, attempt, step, part, worker, start_by, until, claim } => {
                 let assignment = assignments::Assignment {
                     attempt: *attempt,
                     step: *step,
@@ -204,7 +156,7 @@ impl Ledger {
                 .incidents
                 .mark_lost(context, *incident, *attempt, reason)
                 .inspect(|_| shared_undos::rules::stop_if_useless(self, *incident)),
-            Record::Held { incident, refusal } => {
+            Record::Held { incident, refusal, edit } => {
                 let before = self.incidents.known(*incident)?.asked;
                 let effect = incident_lifecycle::hold(self, context, *incident, refusal)?;
                 if self.incidents.known(*incident)?.asked != before {
@@ -227,10 +179,12 @@ impl Ledger {
             Record::Skipped { incident, step, refusal } => {
                 incident_lifecycle::skip_step(self, context, *incident, *step, refusal)
             }
-            Record::Restarted { incident } if *is_for_undo => {
+            Record::Restarted { incident, is_for_undo: true } => {
                 late_undo::offer(self, context, *incident)
             }
-            Record::Restarted { incident } => incident_lifecycle::restart(self, context, *incident),
+            Record::Restarted { incident, is_for_undo: false } => {
+                incident_lifecycle::restart(self, context, *incident)
+            }
             Record::HostRebooted { peer, boot_id } => reboots::boot(self, context, *peer, boot_id),
             Record::NotRebooted { incident, attempt } => {
                 self.incidents.not_rebooted(context, *incident, *attempt)
@@ -301,6 +255,12 @@ impl Ledger {
             Record::ClockCorrected { by } => {
                 clock_correction::rules::correct_clock(self, context, *by)
             }
+            Record::StartedLocally(start) => local_starts::log(self, context, start),
+            Record::PackagesHeld(bad) => package_holds::rules::begin(self, context, bad),
+            Record::UpdateProgressed(it) => {
+                package_holds::rules::record_progress(self, context, it)
+            }
+            Record::Announced(it) => crate::announcements::record(self, context, it),
         }
     }
 

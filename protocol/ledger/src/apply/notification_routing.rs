@@ -31,7 +31,7 @@ impl Ledger {
     /// Whether the notifications of this incident name the ID of the mesh. Those of an older
     /// incident don't, so that its end still resolves the alert that an older release has opened.
     pub const fn has_unique_key(&self, incident: IncidentId) -> bool {
-        self.has(Feature::LaterState) && incident.0 > self.later.since_index
+        self.has(Feature::SnapshotOfFormat6) && incident.0 > self.format_6_index
     }
 
     /// Resolves the name of a notifier. A route is replaced by the notifiers that it selects for

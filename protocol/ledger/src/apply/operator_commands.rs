@@ -235,9 +235,9 @@ fn allow_remote(ledger: &mut Ledger, operator: &Name, is_allowed: bool) -> Outco
         return Err(Refusal::Forbidden { why });
     }
     if is_allowed {
-        ledger.later.remote_operators.insert(operator.clone());
+        ledger.remote_operators.insert(operator.clone());
     } else {
-        ledger.later.remote_operators.remove(operator);
+        ledger.remote_operators.remove(operator);
     }
     Ok(Effect::Done)
 }

@@ -8,7 +8,7 @@
 use crate::{Ledger, documents::DocumentStore, incident::Incident, members::Roster};
 use protocol_documents::{
     AlertProbe, Runbook, Severity,
-    selector::{HOST_LABEL, internal::NAME_HIDDEN_LABEL},
+    selector::{HOST_LABEL, NAME_HIDDEN_LABEL},
     spec::ProbeSpec,
 };
 use protocol_records::{Trigger, Unhandled};

@@ -63,7 +63,7 @@ pub(crate) fn start(ledger: &mut Ledger, context: &Context, peer: &PeerInfo) -> 
     let is_renamed = renames::is_ordered(ledger, peer);
     let done = ledger.roster.start(&ledger.documents, context, peer, is_renamed)?;
     if is_renamed {
-        ledger.later.renames.remove(&peer.id);
+        ledger.renames.remove(&peer.id);
     }
     let (lost, run) = known(ledger);
     if peer.run.is_restored && run != run_before {
@@ -120,8 +120,8 @@ pub(crate) fn change_trust(
             let why = "documents were applied meanwhile: run the command again".to_owned();
             return Err(Refusal::TrustRefused(TrustError::Invalid(why)));
         }
-        ledger.later.remote_operators.retain(|name| operators.operators.contains_key(name));
-        ledger.later.renames.retain(|_, order| order.is_authorised(operators));
+        ledger.remote_operators.retain(|name| operators.operators.contains_key(name));
+        ledger.renames.retain(|_, order| order.is_authorised(operators));
         // A thief of the old key may have created tokens.
         ledger.tokens.retain(|_, token| token.order.is_authorised(operators));
     }

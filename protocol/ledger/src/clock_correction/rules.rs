@@ -15,7 +15,7 @@ const LEARNED_WITHIN: Duration = Duration::from_secs(5);
 
 impl Ledger {
     pub const fn correction(&self) -> Option<Correction> {
-        self.later.correction
+        self.correction
     }
 }
 
@@ -29,17 +29,15 @@ pub(crate) fn correct_clock(ledger: &mut Ledger, context: &Context, by: Duration
             ($($part:ident)+) => { $(moved.$part = correction.of(&ledger.$part)?;)+ };
         }
     correct!(roster incidents frozen windows silences brake storm_reset_at alerts job_store);
-    correct!(streams agentless_hosts budgets later);
-    moved.new.trials = correction.of(&ledger.new.trials)?;
-    moved.new.paused_at = correction.of(&ledger.new.paused_at)?;
-    moved.new.shared = correction.of(&ledger.new.shared)?;
+    correct!(streams agentless_hosts budgets repair_results pauses replacements history_growth);
+    correct!(renames trials paused_at hold_store);
     for (incident, before) in moved.incidents.all.values_mut().zip(ledger.incidents.all.values()) {
         incident.approved.clone_from(&before.approved);
     }
     for token in moved.tokens.values_mut() {
         token.grant.expires = token.grant.expires.moved_back(to, by);
     }
-    (moved.last_at, moved.later.correction) = (to, Some(correction));
+    (moved.last_at, moved.correction) = (to, Some(correction));
     *ledger = moved;
     let detail = format!("it was {} ahead", format_span(Duration::from_secs(by.as_secs())));
     change_description::audit(
@@ -57,7 +55,7 @@ pub(crate) fn is_from_before_correction(
     position: Position,
     at: Timestamp,
 ) -> bool {
-    ledger.later.correction.is_some_and(|Correction { by, to, term }| {
+    ledger.correction.is_some_and(|Correction { by, to, term }| {
         let wrong = to.plus(by);
         term == position.term
             && ledger.last_at.since(to) < LEARNED_WITHIN
@@ -67,7 +65,7 @@ pub(crate) fn is_from_before_correction(
 
 /// An order that had expired can be valid again after a correction. The audit log still knows it.
 pub(crate) fn was_spent_before_correction(ledger: &Ledger, order: &Order) -> bool {
-    ledger.later.correction.is_some() && {
+    ledger.correction.is_some() && {
         let signed = order.signed_bytes();
         let mut done = ledger.changes.newest_first().filter(|one| one.kind != ChangeKind::Propose);
         done.any(|change| change.signed.0 == signed)

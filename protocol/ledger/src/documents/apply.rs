@@ -4,9 +4,8 @@ use crate::{
     Ledger,
     apply::reviews,
     canary,
-    documents::{Revision, specs::Draft},
+    documents::{Revision, before_marks::in_own_format, specs::Draft},
     outcome::{Context, Effect, Outcome},
-    released::older_documents::in_own_format,
     replacements, revisions,
 };
 use protocol_documents::{
@@ -40,7 +39,6 @@ impl Ledger {
     }
 
     /// Like [`Self::read_documents`], with the specs and the changes.
-    #[doc(hidden)]
     pub fn draft(&self, bundle: &Bundle) -> Result<Draft, Problems> {
         let parsed = in_own_format(self, parse_bundle_in(bundle, self.format)?)?;
         let draft = self.documents.draft(&parsed)?;
@@ -145,7 +143,7 @@ pub(crate) fn apply_documents(
     let store = &mut ledger.documents;
     for change in &changes {
         if change.key.kind == DocumentKind::Runbook {
-            ledger.later.results.forget_useless(&change.key.name);
+            ledger.repair_results.forget_useless(&change.key.name);
         }
         if documents.contains_key(&change.key) {
             store.origin.insert(change.key.clone(), number);

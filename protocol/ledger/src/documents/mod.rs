@@ -1,7 +1,8 @@
 //! The current documents, and the recent revisions that led to them.
 
 pub(crate) mod apply;
-pub(crate) mod specs;
+pub(crate) mod before_marks;
+pub mod specs;
 
 use protocol_documents::{
     AgentlessHost, Bounds, Check, Document, Host, Ladder, Limits, Maintenance, MeshSettings,
@@ -144,7 +145,6 @@ impl DocumentStore {
         self.set_with(documents, specs);
     }
 
-    #[doc(hidden)]
     pub fn set_with(&mut self, documents: BTreeMap<DocumentKey, Document>, specs: Arc<Specs>) {
         (self.documents, self.specs) = (documents, specs);
         let mut answers: BTreeMap<Option<Name>, Vec<Name>> = BTreeMap::new();

@@ -41,7 +41,6 @@ pub struct Draft {
 /// Defines how to get the specs of a kind: all of them, and one by its name.
 macro_rules! accessors {
     ($($kind:ident, $as_kind:ident -> $spec:ty: $all:ident $($one:ident)?;)+) => {
-        #[doc(hidden)]
         impl DocumentStore {$(
             pub fn $all(&self) -> impl Iterator<Item = &$spec> {
                 self.specs_from(DocumentKind::$kind).map_while(Spec::$as_kind)
@@ -69,7 +68,6 @@ accessors! {
 impl Ledger {
     /// The keys of a step as they were when its incident was opened. The plan of the incident has only
     /// those of format 6.
-    #[doc(hidden)]
     pub fn step_spec(&self, incident: &Incident, step: &Step) -> StepSpec {
         let written = || {
             let name = incident.runbook_of(step)?;
@@ -81,13 +79,11 @@ impl Ledger {
 
 impl Incident {
     /// The plan of a ladder has the steps of several runbooks.
-    #[doc(hidden)]
     pub fn runbook_of<'a>(&'a self, step: &'a Step) -> Option<&'a Name> {
         Some(step.level.as_ref().map_or(&self.plan.as_ref()?.name, |level| &level.runbook))
     }
 }
 
-#[doc(hidden)]
 impl DocumentStore {
     pub fn specs(&self) -> &Specs {
         &self.specs
@@ -96,10 +92,7 @@ impl DocumentStore {
     /// Whether a runbook or a ladder acts if this check fails on a host with these labels. An undo, or the restart of a
     /// backend, is no repair of its own service.
     pub fn has_repair(&self, check: &Name, labels: &Labels) -> bool {
-        !self
-            .steps_for_failure(check, labels)
-            .iter()
-            .all(protocol_documents::internal::needs_finding)
+        !self.steps_for_failure(check, labels).iter().all(protocol_documents::repair::needs_finding)
             || self.ladder_for(check, labels).is_some()
     }
 

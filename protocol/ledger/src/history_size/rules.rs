@@ -4,18 +4,18 @@ use crate::{
     Ledger,
     history_size::{GROWTH_BYTES_MAX, HISTORY_BYTES_MAX},
 };
-use protocol_records::internal::AnyEntry;
+use protocol_records::Entry;
 use protocol_types::{codec, format::Feature, time::Timestamp};
 
 /// What a record adds to an incident beside its own content, such as entries of the timeline.
 const OVERHEAD_BYTES: u64 = 64;
 
-pub(crate) fn count_history_bytes(ledger: &mut Ledger, entry: &AnyEntry, at: Timestamp) {
+pub(crate) fn count_history_bytes(ledger: &mut Ledger, entry: &Entry, at: Timestamp) {
     if !ledger.has(Feature::HistoryBytes) {
         return;
     }
-    let growth = &mut ledger.later.history_growth;
-    if entry.incident().is_some() {
+    let growth = &mut ledger.history_growth;
+    if entry.record.incident().is_some() {
         growth.bytes += codec::size(&entry.record) + OVERHEAD_BYTES;
     }
     if let Some((id, newest)) = ledger.incidents.all.last_key_value()

@@ -153,7 +153,7 @@ pub(crate) fn notify_of_job(ledger: &mut Ledger, trigger: &Trigger, telling: Tel
 /// Records the report about a job that no check selects, so that people can vote on it.
 pub(crate) fn allow_votes(ledger: &mut Ledger, job: &str) {
     let at = ledger.last_at;
-    if ledger.format() >= protocol_types::internal::since::DAILY_USE
+    if ledger.format() >= protocol_types::since::DAILY_USE
         && let Some(job) = ledger.job_store.find_mut(&JobRef::Name(job.to_owned()))
     {
         job.quiet = Some(Quiet::told(job.quiet, at));

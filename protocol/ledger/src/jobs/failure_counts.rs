@@ -56,11 +56,6 @@ impl Failures {
         let kept = usize::try_from(kept).unwrap_or(usize::MAX);
         self.counts.iter().take(kept).map(|count| u64::from(*count)).sum()
     }
-
-    #[deprecated = "use `recent`"]
-    pub fn lately(&self, at: Timestamp) -> u64 {
-        self.recent(at)
-    }
 }
 
 fn day(at: Timestamp) -> u32 {

@@ -189,7 +189,6 @@ impl Job {
         self.labels.get(NAMESPACE).map(String::as_str)
     }
 
-    #[doc(hidden)]
     pub fn is_watched_by(&self, check: &CheckSpec) -> bool {
         let ProbeSpec::Job(probe) = &check.probe else { return false };
         match &probe.jobs {

@@ -21,11 +21,6 @@ impl Job {
         filled(&self.text, &values)
     }
 
-    #[deprecated = "use `notification_text`"]
-    pub fn told_as(&self, at: Timestamp, server: &str) -> String {
-        self.notification_text(at, server)
-    }
-
     /// The values of GoTel's placeholders, by name.
     pub fn facts(&self, at: Timestamp) -> Vec<(&'static str, String)> {
         let label = |key: &str| self.labels.get(key).cloned().unwrap_or_default();

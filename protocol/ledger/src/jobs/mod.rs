@@ -72,9 +72,6 @@ use std::{
     time::Duration,
 };
 
-#[deprecated = "use `RecentSignal`"]
-pub type Told = RecentSignal;
-
 pub const JOBS_MAX: usize = 20_000;
 
 /// The maximum number of job events, or of misses, in one log entry.
@@ -213,7 +210,6 @@ impl JobStore {
     /// How much longer a job's failure must last before this check reports it. `None` if it can be
     /// reported now. If a failure has to last at all, the check also waits until rejected callers
     /// had time to report a recovery.
-    #[doc(hidden)]
     pub fn lacks_in(&self, job: &Job, check: &CheckSpec, at: Timestamp) -> Option<Duration> {
         let ProbeSpec::Job(probe) = &check.probe else { return None };
         let trouble = job.trouble.as_ref().filter(|trouble| trouble.kind.is_failure())?;

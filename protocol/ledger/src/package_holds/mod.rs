@@ -3,15 +3,18 @@
 //! A hold rests on the word of one host, and may delay a security update. So it is reported. After its
 //! time, it lasts until its versions have worked on that host, and an operator is asked each day.
 
-pub(crate) mod rules;
+pub mod rules;
 
+use protocol_records::updates::HoldReview;
 use protocol_types::{
     id::{IncidentId, PeerId},
-    internal::shared_change::Packages,
+    numbered,
+    shared_change::Packages,
+    since,
     time::Timestamp,
 };
 use serde::{Deserialize, Serialize};
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 pub const HOLD_LASTS: Duration = Duration::from_secs(72 * 3_600);
 
@@ -31,8 +34,18 @@ pub struct PackageHold {
 }
 
 impl PackageHold {
-    /// The released orders have no action for a hold. So it ends like a maintenance of this name.
+    /// Orders have no action for a hold. So it ends like a maintenance of this name.
     pub fn name(&self) -> String {
         format!("package-hold-{}", self.number)
+    }
+}
+
+numbered! {
+    /// Each slice contains it too, so each change is sent to all hosts.
+    pub(crate) struct HoldStore {
+        /// Oldest first, with those that have ended lately.
+        1 => holds: Vec<PackageHold>, since since::SHARED_CHANGES;
+        /// The holds that don't end by themselves, by their numbers.
+        2 => reviews: BTreeMap<u64, HoldReview>, since since::LASTING_GUARDS;
     }
 }

@@ -8,11 +8,14 @@ use crate::{
     outcome::{Context, Effect, Outcome},
 };
 use protocol_documents::{Selector, spec::guard::Guard};
-use protocol_records::internal::{BadPackages, HoldReview, HoldStage, TRIALS_MAX, UpdateProgress};
+use protocol_records::updates::{
+    BadPackages, HoldReview, HoldStage, TRIALS_MAX, Trials, UpdateProgress,
+};
 use protocol_types::{
     id::{IncidentId, Name},
-    internal::{shared_change::is_plain_package, since},
     refusal::Refusal,
+    shared_change::is_plain_package,
+    since,
     time::Timestamp,
 };
 use std::time::Duration;
@@ -25,11 +28,9 @@ const HOLDS_PER_HOST_MAX: usize = 6;
 const PACKAGES_MAX: usize = 64;
 const SERVICE_BYTES_MAX: usize = 256;
 
-#[doc(hidden)]
 impl Ledger {
     pub fn package_holds(&self, at: Timestamp) -> impl Iterator<Item = &PackageHold> {
-        self.new
-            .shared
+        self.hold_store
             .holds
             .iter()
             .filter(move |hold| at < hold.until || review_of(self, hold).is_some())
@@ -39,7 +40,7 @@ impl Ledger {
     pub fn hold_for(&self, bad: &BadPackages, at: Timestamp) -> Option<PackageHold> {
         let incident = self.incidents.all.get(&IncidentId(bad.incident))?;
         self.guard_of(incident.peer, Guard::Updates)?;
-        let known = || self.new.shared.holds.iter().filter(|it| is_remembered(self, it, at));
+        let known = || self.hold_store.holds.iter().filter(|it| is_remembered(self, it, at));
         let (mut packages, mut until) = (bad.packages.clone(), at.plus(HOLD_LASTS));
         packages.retain(|name, version| {
             let same = || known().filter(|it| it.packages.get(name) == Some(version));
@@ -72,7 +73,7 @@ impl Ledger {
 
 /// `None` if it ends by itself, as in format 8.
 pub fn review_of<'a>(ledger: &'a Ledger, hold: &PackageHold) -> Option<&'a HoldReview> {
-    ledger.new.shared.reviews.get(&hold.number)
+    ledger.hold_store.reviews.get(&hold.number)
 }
 
 fn is_remembered(ledger: &Ledger, hold: &PackageHold, at: Timestamp) -> bool {
@@ -89,14 +90,14 @@ pub(crate) fn begin(ledger: &mut Ledger, context: &Context, bad: &BadPackages) -
         .retain(|name| !incident.notices_due().any(|it| it.news.is_call() && it.notifier == *name));
     notify_people(incident, context, &people, NotificationKind::Called);
     ledger.incidents.index_incident(id);
-    let known = ledger.new.shared.holds.iter().filter(|it| is_remembered(ledger, it, context.at));
-    ledger.new.shared.holds = known.cloned().chain([hold]).collect();
+    let known = ledger.hold_store.holds.iter().filter(|it| is_remembered(ledger, it, context.at));
+    ledger.hold_store.holds = known.cloned().chain([hold]).collect();
     review_active_holds(ledger);
     Ok(Effect::Done)
 }
 
 pub(crate) fn review_active_holds(ledger: &mut Ledger) {
-    let shared = &mut ledger.new.shared;
+    let shared = &mut ledger.hold_store;
     for hold in shared
         .holds
         .iter()
@@ -109,7 +110,7 @@ pub(crate) fn review_active_holds(ledger: &mut Ledger) {
 /// The hold of this name, if it is in effect.
 fn active<'a>(ledger: &'a mut Ledger, name: &Name) -> Option<&'a mut PackageHold> {
     let number = ledger.package_holds(ledger.last_at).find(|it| it.name() == name.as_str())?.number;
-    ledger.new.shared.holds.iter_mut().find(|it| it.number == number)
+    ledger.hold_store.holds.iter_mut().find(|it| it.number == number)
 }
 
 /// Returns whether a hold had this name.
@@ -117,7 +118,7 @@ pub(crate) fn lift(ledger: &mut Ledger, name: &Name, at: Timestamp) -> bool {
     let Some(hold) = active(ledger, name) else { return false };
     hold.until = at;
     let number = hold.number;
-    ledger.new.shared.reviews.remove(&number);
+    ledger.hold_store.reviews.remove(&number);
     true
 }
 
@@ -135,8 +136,7 @@ pub(crate) fn extend(ledger: &mut Ledger, name: &Name, until: Timestamp) -> Outc
     hold.until = until.max(hold.until);
     let number = hold.number;
     ledger
-        .new
-        .shared
+        .hold_store
         .reviews
         .insert(number, HoldReview { stage: HoldStage::Held, reminded_at: ledger.last_at });
     Ok(Effect::Done)
@@ -150,7 +150,7 @@ pub(crate) fn record_progress(
     let refusal = |why: &str| Refusal::NotAllowed { by: context.by, why: why.to_owned() };
     match progress.clone() {
         UpdateProgress { trial: Some((key, trial)), review: None } => {
-            let trials = &mut ledger.new.trials;
+            let trials = &mut ledger.trials;
             if trials.remove(&key).is_none() && trials.len() >= TRIALS_MAX {
                 return Err(refusal("there are too many trials"));
             }
@@ -166,10 +166,14 @@ pub(crate) fn record_progress(
             if !ledger.package_holds(context.at).any(may_change) {
                 return Err(refusal("the hold has another end now"));
             }
-            ledger.new.shared.reviews.remove(&number);
-            ledger.new.shared.reviews.extend(review.map(|it| (number, it)));
+            ledger.hold_store.reviews.remove(&number);
+            ledger.hold_store.reviews.extend(review.map(|it| (number, it)));
         }
         UpdateProgress { .. } => return Err(refusal("it must be about one trial or one hold")),
     }
     Ok(Effect::Done)
+}
+
+pub const fn trials(ledger: &Ledger) -> &Trials {
+    &ledger.trials
 }

@@ -1,6 +1,6 @@
 //! The pauses that hosts have reported. A pause holds the steps for the checks of its host.
 
-pub(crate) mod rules;
+pub mod rules;
 
 use crate::recent_repairs::HOUR;
 use protocol_records::pause::{Pause, PauseSource};

@@ -14,8 +14,8 @@ use protocol_records::{
 };
 use protocol_types::{
     id::PeerId,
-    internal::since,
     refusal::Refusal,
+    since,
     time::{Timestamp, format_span},
 };
 use std::time::Duration;
@@ -56,7 +56,7 @@ impl Ledger {
 }
 
 fn latest_pauses(ledger: &Ledger, peer: PeerId) -> impl Iterator<Item = (&Pause, Timestamp)> {
-    let all = ledger.later.pauses.get(&peer).into_iter().flat_map(|it| it.by_source.values());
+    let all = ledger.pauses.get(&peer).into_iter().flat_map(|it| it.by_source.values());
     all.map(|(pause, until)| (pause, *until))
 }
 
@@ -77,8 +77,8 @@ pub(crate) fn pause_host(
     ledger.roster.known(peer)?;
     pause.validate().map_err(|why| not_allowed(why.to_string()))?;
     let roster = &ledger.roster;
-    ledger.later.pauses.retain(|peer, _| roster.member(*peer).is_some());
-    let own = ledger.later.pauses.entry(peer).or_default();
+    ledger.pauses.retain(|peer, _| roster.member(*peer).is_some());
+    let own = ledger.pauses.entry(peer).or_default();
     if number <= own.number {
         return Ok(Effect::Done);
     }
@@ -97,8 +97,8 @@ pub(crate) fn pause_host(
         && !pause.lasts.is_zero()
         && ledger.format >= since::TRUE_MESSAGES
     {
-        ledger.new.paused_at.retain(|peer, _| roster.member(*peer).is_some());
-        ledger.new.paused_at.insert(peer, until.moved_back(Timestamp::default(), pause.lasts));
+        ledger.paused_at.retain(|peer, _| roster.member(*peer).is_some());
+        ledger.paused_at.insert(peer, until.moved_back(Timestamp::default(), pause.lasts));
     }
     // One run of apt calls dpkg several times.
     let is_same_run = pause.source == PauseSource::Apt
@@ -131,7 +131,7 @@ pub(crate) fn pause_by_order(
     let pause =
         Pause { source: PauseSource::Operator, lasts, reason: reason.to_owned(), except: None };
     pause.validate().map_err(|why| Refusal::Forbidden { why: why.to_string() })?;
-    let (until, own) = (context.at.plus(lasts), ledger.later.pauses.entry(peer).or_default());
+    let (until, own) = (context.at.plus(lasts), ledger.pauses.entry(peer).or_default());
     // A pause needs fewer signatures than its end, so it never shortens another one.
     if lasts.is_zero() || own.by_source.get(&pause.source).is_none_or(|(_, end)| *end < until) {
         own.by_source.insert(pause.source, (pause, until));
@@ -149,4 +149,9 @@ pub(crate) fn not_paused(
             latest_pauses(ledger, peer).filter(|(_, end)| at < end.plus(RECHECK_WITHIN));
         active.try_for_each(|pause| ledger.check_pause(incident, peer, pause))
     })
+}
+
+/// When the latest manual pause of a host began.
+pub fn paused_at(ledger: &Ledger, peer: PeerId) -> Option<Timestamp> {
+    ledger.paused_at.get(&peer).copied()
 }

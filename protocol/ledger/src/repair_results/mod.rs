@@ -1,7 +1,7 @@
 //! Remembers series of repairs: those that a host needs again and again, and those of a runbook
 //! that did not help.
 
-pub(crate) mod rules;
+pub mod rules;
 
 use crate::recent_repairs::HOUR;
 use protocol_types::{

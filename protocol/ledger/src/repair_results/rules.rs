@@ -12,8 +12,9 @@ use protocol_records::Trigger;
 use protocol_types::{
     format::Feature,
     id::{IncidentId, Name},
-    internal::{recurrence::Recurrence, since},
+    recurrence::Recurrence,
     refusal::Refusal,
+    since,
     time::Timestamp,
 };
 use std::{collections::BTreeMap, time::Duration};
@@ -39,7 +40,6 @@ fn own_repair(incident: &Incident) -> Option<Name> {
 impl Incident {
     /// Whether the problem has outlasted the latest step, so that a person was asked or took over. A recovery may then
     /// be that person's work.
-    #[doc(hidden)]
     pub fn went_to_a_person(&self) -> bool {
         let facts = self.timeline.iter().rev().map(|line| &line.fact);
         facts.take_while(|fact| !matches!(fact, Fact::Reported(_))).any(|fact| {
@@ -70,7 +70,7 @@ pub(crate) fn count_helpful(ledger: &mut Ledger, id: IncidentId, at: Timestamp) 
     let Some((runbook, peer)) = incident.and_then(|one| Some((own_repair(one)?, one.peer))) else {
         return;
     };
-    ledger.later.results.useless.remove(&runbook);
+    ledger.repair_results.useless.remove(&runbook);
     let is_exact = ledger.format >= since::CHANGES;
     let incident = ledger.incidents.all.get(&id);
     if is_exact && incident.is_some_and(Incident::went_to_a_person) {
@@ -83,11 +83,11 @@ pub(crate) fn count_helpful(ledger: &mut Ledger, id: IncidentId, at: Timestamp) 
     );
     let key = (series, peer);
     let is_hourly =
-        extend(&mut ledger.later.results.recurring, key.clone(), at, HOUR) == RECURRING_AT;
+        extend(&mut ledger.repair_results.recurring, key.clone(), at, HOUR) == RECURRING_AT;
     let mut is_new = false;
     if ledger.format >= since::HEALING {
-        ledger.new.recurrences.retain(|_, it| it.count(at) > 0);
-        let own = ledger.new.recurrences.entry(key).or_default();
+        ledger.recurrences.retain(|_, it| it.count(at) > 0);
+        let own = ledger.recurrences.entry(key).or_default();
         own.add(at);
         is_new = own.take_report() && !is_known;
     }
@@ -104,7 +104,7 @@ pub(crate) fn count_helpful(ledger: &mut Ledger, id: IncidentId, at: Timestamp) 
 
 /// The recent repairs that are like the one of this incident.
 pub fn recurrence_of<'a>(ledger: &'a Ledger, incident: &Incident) -> Option<&'a Recurrence> {
-    ledger.new.recurrences.get(&(ledger.series_of(incident)?, incident.peer))
+    ledger.recurrences.get(&(ledger.series_of(incident)?, incident.peer))
 }
 
 /// Counts an incident that was just handed over, if all its steps were tried.
@@ -112,6 +112,6 @@ pub(crate) fn count_useless(ledger: &mut Ledger, id: IncidentId, at: Timestamp) 
     let incident = ledger.incidents.all.get(&id).filter(|_| ledger.has(Feature::OneAtATime));
     let tried = incident.filter(|one| !one.attempts.is_empty() && one.next_step().is_none());
     if let Some(runbook) = tried.and_then(own_repair) {
-        extend(&mut ledger.later.results.useless, runbook, at, USELESS_KEPT);
+        extend(&mut ledger.repair_results.useless, runbook, at, USELESS_KEPT);
     }
 }

@@ -20,7 +20,6 @@ use std::time::Duration;
 pub const JOINS_WITHIN: Duration = Duration::from_secs(15 * 60);
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Replacement {
     incident: IncidentId,
     attempt: u32,

@@ -33,7 +33,7 @@ impl Ledger {
 
     /// The host that this token replaces, or has replaced.
     pub fn replacement(&self, token: TokenId) -> Option<(PeerId, &Replacement)> {
-        let found = self.later.replacements.iter().find(|(_, one)| one.token == token);
+        let found = self.replacements.iter().find(|(_, one)| one.token == token);
         found.map(|(host, replacement)| (*host, replacement))
     }
 
@@ -84,13 +84,13 @@ pub(crate) fn offer_replacement(
     }
     let host = incident.latest_target();
     // A used token is remembered as long as its incident, so that its refusal can say so.
-    ledger.later.replacements.retain(|_, one| ledger.incidents.all.contains_key(&one.incident));
-    let mut offers = ledger.later.replacements.values();
+    ledger.replacements.retain(|_, one| ledger.incidents.all.contains_key(&one.incident));
+    let mut offers = ledger.replacements.values();
     if offers.any(|one| (one.incident, one.attempt) == (id, number) && one.is_used) {
         return Err(Refusal::TokenUsed);
     }
     let offer = Replacement { incident: id, attempt: number, token, verifying_key, is_used: false };
-    ledger.later.replacements.insert(host, offer);
+    ledger.replacements.insert(host, offer);
     Ok(Effect::Done)
 }
 
@@ -103,7 +103,7 @@ pub(crate) fn replace_host(
     let (old, id) = ledger.replaceable(token, &info.name, context.at)?;
     let (new, had_vote) = (info.id, ledger.may_vote(old));
     ledger.roster.replace(&ledger.documents, context.at, old, info)?;
-    ledger.later.replacements.entry(old).and_modify(|offer| offer.is_used = true);
+    ledger.replacements.entry(old).and_modify(|offer| offer.is_used = true);
     let store = &mut ledger.incidents;
     for open in &store.open {
         store.all.entry(*open).and_modify(|incident| incident.follow_host(old, new));

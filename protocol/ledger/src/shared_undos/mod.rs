@@ -3,9 +3,9 @@
 //! The approval names the change and the latest question that the person has seen. It covers the open questions about
 //! that change up to this one, so its size doesn't depend on the number of hosts.
 
-pub(crate) mod rules;
+pub mod rules;
 
-use protocol_types::{id::IncidentId, internal::shared_change::EditId};
+use protocol_types::{id::IncidentId, shared_change::EditId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

@@ -6,13 +6,13 @@ use crate::{
     incident::{Attempt, Incident},
     outcome::Context,
 };
-use protocol_records::internal::Declined;
+use protocol_records::declined::Declined;
 use protocol_types::{
     id::IncidentId,
     incident_state::IncidentState,
-    internal::shared_change::EditId,
     outcome::{Outcome, Part},
     refusal::Refusal,
+    shared_change::EditId,
     time::Timestamp,
 };
 use std::collections::BTreeSet;
@@ -66,14 +66,14 @@ impl<'a> Asked<'a> {
 }
 
 fn asked(ledger: &Ledger, id: IncidentId) -> Option<Asked<'_>> {
-    let question = *ledger.new.undo_questions.get(&id)?;
+    let question = *ledger.undo_questions.get(&id)?;
     Some(Asked { incident: ledger.incidents.all.get(&id)?, question })
 }
 
 /// All incidents with the change of this one, including itself.
 fn with_same_edit(ledger: &Ledger, id: IncidentId) -> impl Iterator<Item = Asked<'_>> {
     asked(ledger, id).into_iter().flat_map(move |own| {
-        let all = ledger.new.undo_questions.iter();
+        let all = ledger.undo_questions.iter();
         all.filter(move |(_, it)| it.edit == own.question.edit)
             .filter_map(|(id, _)| asked(ledger, *id))
             .filter(move |it| it.incident.owner == own.incident.owner)
@@ -100,11 +100,10 @@ fn open_questions(ledger: &Ledger, id: IncidentId, at: Timestamp) -> Vec<Asked<'
     open
 }
 
-#[doc(hidden)]
 impl Ledger {
     /// The place in the log of an incident's latest question about an undo, and its change.
     pub fn undo_question(&self, id: IncidentId) -> Option<(u64, EditId)> {
-        self.new.undo_questions.get(&id).map(|it| (it.index, it.edit))
+        self.undo_questions.get(&id).map(|it| (it.index, it.edit))
     }
 
     /// The questions that an approval of this incident's change covers.
@@ -151,7 +150,7 @@ pub(crate) fn record_question(
     id: IncidentId,
     edit: Option<EditId>,
 ) {
-    let (incidents, questions) = (&ledger.incidents.all, &mut ledger.new.undo_questions);
+    let (incidents, questions) = (&ledger.incidents.all, &mut ledger.undo_questions);
     let incident = incidents.get(&id).filter(|it| it.asks_for_undo());
     let Some(step) = incident.and_then(|it| Some(it.asked?.step)) else { return };
     questions.remove(&id);
@@ -172,7 +171,7 @@ pub(crate) fn leave_host_out(ledger: &mut Ledger, id: IncidentId) {
     let own = with_same_edit(ledger, id)
         .filter(|it| Some(it.incident.peer) == peer && it.approval().is_none());
     for other in Vec::from_iter(own.map(|it| it.incident.id).filter(|other| *other != id)) {
-        ledger.new.undo_questions.remove(&other);
+        ledger.undo_questions.remove(&other);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::{
     Freeze, Ledger, Mesh, Outline, alerts::Firing, clock_correction::Correction,
-    documents::Revision, incident::Incident, new_state::SharedState, pauses::HostPauses,
+    documents::Revision, incident::Incident, package_holds::HoldStore, pauses::HostPauses,
 };
 use protocol_documents::{
     AlertProbe, Document,
@@ -17,8 +17,8 @@ use protocol_types::{
     document_key::DocumentKey,
     format::Format,
     id::{IncidentId, Name, PeerId},
-    internal::numbered::is_default,
     member::Member,
+    numbered::is_default,
 };
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -73,7 +73,7 @@ pub(super) enum Item {
     Rename(PeerId, Box<SignedOrder>),
     Viewpoints(Name, Vec<PeerId>),
     /// Left out while it has its default, and so in all formats before 7.
-    Shared(Box<SharedState>),
+    Shared(Box<HoldStore>),
     /// The key to each secret, encrypted for this host. Only secrets of format 7 need it.
     SecretKeys(BTreeMap<Name, Vec<u8>>),
     /// Only if the shared documents lack the hosts.
@@ -107,13 +107,13 @@ impl Item {
             has_canary: ledger.stable.is_some(),
             frozen: ledger.frozen.clone(),
             approved_upgrade: ledger.approved_upgrade.clone(),
-            correction: ledger.later.correction,
-            remote_operators: ledger.later.remote_operators.clone(),
+            correction: ledger.correction,
+            remote_operators: ledger.remote_operators.clone(),
         }))
     }
 
     pub(super) fn shared(ledger: &Ledger) -> Option<Self> {
-        let state = &ledger.new.shared;
+        let state = &ledger.hold_store;
         (!is_default(state)).then(|| Self::Shared(state.clone().into()))
     }
 
@@ -148,7 +148,7 @@ impl Item {
 
     pub(super) fn add_to(&self, ledger: &mut Ledger, outline: &mut Outline) {
         match self.clone() {
-            Self::Shared(state) => ledger.new.shared = *state,
+            Self::Shared(state) => ledger.hold_store = *state,
             Self::HostGap(gap) => outline.host_gap = Some(*gap),
             Self::SecretKeys(keys) => outline.secret_keys = keys,
             Self::Trust(mesh) => ledger.mesh = Some(*mesh),
@@ -158,8 +158,8 @@ impl Item {
                 ledger.stable = state.has_canary.then(Default::default);
                 ledger.frozen = state.frozen;
                 ledger.approved_upgrade = state.approved_upgrade;
-                ledger.later.correction = state.correction;
-                ledger.later.remote_operators = state.remote_operators;
+                ledger.correction = state.correction;
+                ledger.remote_operators = state.remote_operators;
             }
             Self::GossipCore(hosts) => outline.gossip_core = hosts,
             Self::Cell(hosts) => outline.cell = hosts,
@@ -197,8 +197,8 @@ impl Item {
                 outline.alerts.insert(firing.alert.id(), probes);
                 ledger.alerts.firing.insert(firing.alert.id(), *firing);
             }
-            Self::Pauses(peer, pauses) => drop(ledger.later.pauses.insert(peer, *pauses)),
-            Self::Rename(peer, order) => drop(ledger.later.renames.insert(peer, *order)),
+            Self::Pauses(peer, pauses) => drop(ledger.pauses.insert(peer, *pauses)),
+            Self::Rename(peer, order) => drop(ledger.renames.insert(peer, *order)),
             Self::Viewpoints(check, hosts) => drop(outline.viewpoints.insert(check, hosts)),
         }
     }

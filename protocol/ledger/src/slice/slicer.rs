@@ -137,10 +137,10 @@ impl Slicer {
             has_new_hosts || has_new_documents,
             |_, firing| place_alert(ledger, &probes, firing),
         ));
-        affected.extend(self.pauses.follow(&ledger.later.pauses, false, |peer, pauses| {
+        affected.extend(self.pauses.follow(&ledger.pauses, false, |peer, pauses| {
             for_hosts(Item::Pauses(*peer, pauses.clone().into()), [*peer])
         }));
-        affected.extend(self.renames.follow(&ledger.later.renames, false, |peer, order| {
+        affected.extend(self.renames.follow(&ledger.renames, false, |peer, order| {
             for_hosts(Item::Rename(*peer, order.clone().into()), [*peer])
         }));
         self.follow_outages(ledger);

@@ -2,13 +2,9 @@
 //!
 //! The ledger can't see which service a step concerns, so the leader claims that. The worker checks it again.
 
-pub(crate) mod rules;
+pub mod rules;
 
-use protocol_types::{
-    id::IncidentId,
-    internal::{healing::RepairKind, shared_change::EditId},
-    time::Timestamp,
-};
+use protocol_types::{healing::RepairKind, id::IncidentId, shared_change::EditId, time::Timestamp};
 use serde::{Deserialize, Serialize};
 
 /// Its service, its repair, its change, and when it was given.

@@ -7,13 +7,11 @@ use crate::{
     outcome::Context,
     recent_repairs::HOUR,
 };
-use protocol_documents::internal::{StandingApproval, repair_kind};
+use protocol_documents::{parse::standing_approval::StandingApproval, repair::repair_kind};
 use protocol_types::{
+    healing::{RepairClaim, RepairKind},
     id::{IncidentId, PeerId},
-    internal::{
-        healing::{RepairClaim, RepairKind},
-        since,
-    },
+    since,
     time::Timestamp,
 };
 use std::fmt;
@@ -57,7 +55,7 @@ pub fn standing_approvals_of(ledger: &Ledger, peer: PeerId) -> &[StandingApprova
 }
 
 fn uses<'a>(ledger: &'a Ledger, peer: PeerId, approval: &StandingApproval) -> Vec<&'a Use> {
-    let (all, own) = (ledger.new.approval_uses.get(&peer), identity(approval));
+    let (all, own) = (ledger.approval_uses.get(&peer), identity(approval));
     all.into_iter().flatten().filter(|it| it.approval == own).collect()
 }
 
@@ -133,8 +131,8 @@ pub(crate) fn record_use(
     }
     let new = Use { approval: identity(approval), incident: id, step, at, has_helped: false };
     let current = Vec::from_iter(standing_approvals_of(ledger, peer).iter().map(identity));
-    ledger.new.approval_uses.retain(|peer, _| ledger.roster.member(*peer).is_some());
-    let own = ledger.new.approval_uses.entry(peer).or_default();
+    ledger.approval_uses.retain(|peer, _| ledger.roster.member(*peer).is_some());
+    let own = ledger.approval_uses.entry(peer).or_default();
     own.retain(|it| {
         current.contains(&it.approval)
             && (!it.has_helped || at.since(it.at) < StandingApproval::WITHIN_MAX)
@@ -152,7 +150,7 @@ pub(crate) fn record_end(ledger: &mut Ledger, id: IncidentId) {
         return;
     };
     let last = incident.last_attempt().map(|it| it.step);
-    for one in ledger.new.approval_uses.get_mut(&incident.peer).into_iter().flatten() {
+    for one in ledger.approval_uses.get_mut(&incident.peer).into_iter().flatten() {
         one.has_helped |= (one.incident, Some(one.step)) == (id, last);
     }
 }

@@ -168,7 +168,7 @@ pub(crate) fn engage(ledger: &mut Ledger, context: &Context, id: IncidentId) {
     let at = context.at;
     let brake = ledger.brake.get_or_insert(Brake { since: at, latest: at, incident: None });
     brake.incident = Some(id);
-    ledger.new.cut_off.iter_mut().for_each(|known| known.storm = id);
+    ledger.cut_off.iter_mut().for_each(|known| known.storm = id);
     let told = notification_routing::recipients(ledger, id);
     let Some(incident) = ledger.incidents.all.get_mut(&id) else { return };
     incident.state = IncidentState::HandedOver;
@@ -204,7 +204,7 @@ pub(crate) fn unfreeze_the_brake(ledger: &mut Ledger, context: &Context) {
     ledger.storm_reset_at = context.at;
     let storms = [
         ledger.brake.take().and_then(|brake| brake.incident),
-        ledger.new.cut_off.take().map(|it| it.storm),
+        ledger.cut_off.take().map(|it| it.storm),
     ];
     for id in storms.into_iter().flatten() {
         incident_closing::end_storm(ledger, context, id);

@@ -17,9 +17,9 @@ use protocol_types::{
     document_key::DocumentKey,
     id::{IncidentId, PeerId},
     incident_state::IncidentState,
-    internal::since,
     refusal::Refusal,
     silence::Silence,
+    since,
     time::Timestamp,
 };
 use std::{
@@ -41,10 +41,9 @@ fn places<'a>(site: &'a str, zone: &'a str) -> BTreeSet<Place<'a>> {
         .collect()
 }
 
-#[doc(hidden)]
 impl Ledger {
     pub const fn cut_off(&self) -> Option<&CutOff> {
-        self.new.cut_off.as_ref()
+        self.cut_off.as_ref()
     }
 
     /// The silent hosts whose whole site or zone is silent.
@@ -167,25 +166,25 @@ impl Ledger {
 /// Counts a new silence. Returns whether a further place is cut off.
 pub(super) fn is_further_place(ledger: &mut Ledger) -> bool {
     let found = ledger.behind_broken_lines();
-    let Some(known) = ledger.new.cut_off.as_ref() else { return !found.is_empty() };
+    let Some(known) = ledger.cut_off.as_ref() else { return !found.is_empty() };
     let new = &found - &known.silences;
     // A single host can't be a place, so it has answered for a moment, or was confirmed late.
     let is_further = new.len() >= ZONE_PEERS_MIN;
-    ledger.new.cut_off.iter_mut().for_each(|known| known.silences.extend(&new));
+    ledger.cut_off.iter_mut().for_each(|known| known.silences.extend(&new));
     is_further
 }
 
 /// Takes the place of the end of a storm. Returns whether its incident has to stay open.
 pub(crate) fn keeps_holding(ledger: &mut Ledger, storm: IncidentId) -> bool {
     let brake = ledger.brake.filter(|brake| brake.incident == Some(storm));
-    let known = ledger.new.cut_off.as_ref().filter(|known| known.storm == storm);
+    let known = ledger.cut_off.as_ref().filter(|known| known.storm == storm);
     let Some(since) = known.map(|known| known.since).or(brake.map(|brake| brake.since)) else {
         return false;
     };
     let silences = ledger.behind_broken_lines();
     super::apply::release(ledger, storm);
-    ledger.new.cut_off = (!silences.is_empty()).then_some(CutOff { storm, since, silences });
-    ledger.new.cut_off.is_some()
+    ledger.cut_off = (!silences.is_empty()).then_some(CutOff { storm, since, silences });
+    ledger.cut_off.is_some()
 }
 
 /// Ends the incident of the earlier storm, because a mesh has only one. Its hosts keep waiting.

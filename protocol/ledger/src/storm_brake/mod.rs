@@ -55,7 +55,6 @@ pub enum Extent {
 }
 
 /// The hosts of unreachable sites and zones, whose repairs wait for a person. Stored in the ledger.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CutOff {
     /// The open incident of the storm.

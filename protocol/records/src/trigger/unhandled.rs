@@ -9,7 +9,6 @@ use protocol_documents::Severity;
 
 impl Unhandled {
     /// The summary of [`Self::Silence`] begins with this and a colon if the host still sends. Older agents show all of it.
-    #[doc(hidden)]
     pub const NOTHING_GETS_IN: &str = "nothing reaches the host";
 
     pub(super) const fn properties(&self) -> Properties {

@@ -6,13 +6,13 @@
 use super::ScheduledCheck;
 use crate::{
     agent::{Agent, context::AgentContext},
-    document::{later_formats::TIME_TO_RECOVER, spec::CheckSpec},
-    internal::ServiceStatus,
+    document::{marks::TIME_TO_RECOVER, spec::CheckSpec},
     ledger::incident::Incident,
     record::Trigger,
     types::{
         id::PeerId,
         refusal::Refusal,
+        service_status::ServiceStatus,
         time::{Now, Timestamp, format_span},
         verdict::Verdict,
     },

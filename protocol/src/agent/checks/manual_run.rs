@@ -24,7 +24,6 @@ impl Agent {
     ///
     /// # Errors
     /// Returns a [`ManualRunError`] if the check does not exist or must not run here.
-    #[doc(hidden)]
     pub fn signed_check(&self, name: &Name) -> Result<(CheckSpec, Variables), ManualRunError> {
         let documents = self.context.ledger.documents_for(self.context.info.id);
         let unknown = || ManualRunError::Unknown { check: name.clone() };

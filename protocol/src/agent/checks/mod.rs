@@ -14,22 +14,18 @@ pub(crate) mod planning;
 mod quiet_time;
 mod removed_sites;
 mod service_events;
-#[doc(hidden)]
 pub mod settling;
 mod starting;
 pub(crate) mod suspended;
 
 use crate::{
     document::spec::CheckSpec,
-    released::wording,
     types::{
         format::{Feature, Format},
         health_report::{CheckState, SUMMARY_BYTES_MAX, Verification},
         id::{IncidentId, Name},
-        internal::{
-            numbered::is_default,
-            report::{CheckDetails, ReportDetails},
-        },
+        numbered::is_default,
+        report::{CheckDetails, ReportDetails},
         time::{Timestamp, format_span},
         verdict::Verdict,
     },
@@ -122,7 +118,7 @@ pub struct CheckScheduler {
 impl CheckScheduler {
     /// Replaces the set of checks. New and changed checks start without history; unchanged ones
     /// keep it. Returns whether a check with a result was removed, which has to be reported.
-    pub(crate) fn set_specs(
+    pub(crate) fn set(
         &mut self,
         checks: impl Iterator<Item = CheckSpec>,
         mono: Duration,
@@ -279,29 +275,6 @@ impl CheckScheduler {
     }
 
     /// Records the result of a run. Returns whether the change has to be reported.
-    pub fn record_result(
-        &mut self,
-        name: &Name,
-        result: Verdict,
-        summary: &str,
-        mono: Duration,
-        at: Timestamp,
-    ) -> bool {
-        let details = self.details_in_words(name, result, summary);
-        self.record_run(name, result, (summary, details), mono, at)
-    }
-
-    /// For the released entry points, which take no details.
-    pub(super) fn details_in_words(
-        &self,
-        name: &Name,
-        result: Verdict,
-        summary: &str,
-    ) -> CheckDetails {
-        let kind = self.tracked.get(name).map(|tracked| tracked.check.probe.kind());
-        kind.map(|kind| wording::of_run(kind, result, summary)).unwrap_or_default()
-    }
-
     fn record_run(
         &mut self,
         name: &Name,

@@ -39,8 +39,7 @@ impl Agent {
             self.items.expand(&mut mine);
             let (ledger, labels) = (&self.context.ledger, self.context.labels());
             mine.retain(|check| !ledger.ignores(&labels, &check.name, check));
-            removed =
-                self.checks.set_specs(mine.into_iter(), now.mono, self.context.info.id.bits());
+            removed = self.checks.set(mine.into_iter(), now.mono, self.context.info.id.bits());
             let documents = ledger.documents_for(self.context.info.id);
             removed |= self.checks.set_remedies(|check| super::dependencies::Remedies {
                 has_repair: documents.has_repair(check, &labels),
@@ -61,7 +60,7 @@ impl Agent {
                 let value = format!("{}/{}", repair.incident, repair.attempt);
                 variables.insert(environment::LAST_REPAIR.to_owned(), value);
             }
-            out.push(Output::RunCheck { check: check.to_released(), variables });
+            out.push(Output::RunCheck { check: check.to_stored(), variables });
         }
     }
 
@@ -95,13 +94,11 @@ impl Agent {
     }
 
     /// What to run for an [`Output::RunCheck`], which has only the keys of format 6. `None` if it was removed since.
-    #[doc(hidden)]
     pub fn scheduled_check(&self, name: &Name) -> Option<&CheckSpec> {
         self.checks.tracked.get(name).map(|tracked| &tracked.check)
     }
 
     /// The checks of this host whose service serves.
-    #[doc(hidden)]
     pub fn passing_checks(&self) -> Vec<Name> {
         let passing = self.checks.tracked.iter().filter(|(_, tracked)| {
             !tracked.details.is_absent

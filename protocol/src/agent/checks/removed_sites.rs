@@ -1,6 +1,6 @@
 //! Remembers the sites that a deploy may have removed.
 
-use crate::{internal::CheckDetails, types::id::Name};
+use crate::types::{id::Name, report::CheckDetails};
 use std::{collections::BTreeMap, time::Duration};
 
 /// An older stop, failed job or full disk is not the work of a deploy.

@@ -4,12 +4,12 @@ use super::{ScheduledCheck, removed_sites::CHANGED_WITHIN};
 use crate::{
     agent::Agent,
     document::spec::ProbeSpec,
-    internal::ServiceStatus,
     ledger::incident::Incident,
     types::{
         id::Name,
         incident_state::IncidentState,
         refusal::Refusal,
+        service_status::ServiceStatus,
         time::{Now, Timestamp},
         verdict::Verdict,
     },
@@ -115,7 +115,6 @@ impl Settling {
     }
 }
 
-#[doc(hidden)]
 impl Agent {
     /// Whether this host is paused, and no repair is under way.
     fn holds_repairs(&self, now: Now) -> bool {

@@ -6,14 +6,14 @@
 use super::{CheckScheduler, Moment, quiet_time};
 use crate::{
     agent::{Agent, context::AgentContext},
-    document::{later_formats::START_DELAY, spec::CheckSpec},
+    document::{marks::START_DELAY, spec::CheckSpec},
     ledger::incident::Incident,
     record::Trigger,
     types::{
         format::Feature,
         health_report::STARTING,
         id::{Labels, Name, PeerId},
-        internal::report::CheckDetails,
+        report::CheckDetails,
         time::{Now, Timestamp, format_span},
         verdict::Verdict,
     },

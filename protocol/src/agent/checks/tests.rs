@@ -23,8 +23,14 @@ fn second(n: u64) -> Duration {
 }
 
 fn run(own: &mut CheckScheduler, at: u64, result: Verdict) -> bool {
-    assert_eq!(own.due(second(at)).len(), 1, "due at {at}");
-    own.record_result(&name(), result, "output", second(at), Timestamp::from_millis(at * 1_000))
+    assert_eq!(own.start_due(second(at)).len(), 1, "due at {at}");
+    own.record_run(
+        &name(),
+        result,
+        ("output", CheckDetails::default()),
+        second(at),
+        Timestamp::from_millis(at * 1_000),
+    )
 }
 
 fn verdict(own: &CheckScheduler) -> Option<Verdict> {
@@ -34,7 +40,7 @@ fn verdict(own: &CheckScheduler) -> Option<Verdict> {
 #[test]
 fn verdict_changes_only_after_two_equal_results() {
     let mut own = CheckScheduler::default();
-    own.set([check(2, 2)].into_iter(), Duration::ZERO, 1);
+    own.set([check(2, 2)].iter().map(Check::to_spec), Duration::ZERO, 1);
     assert!(run(&mut own, 1, Verdict::Pass));
     assert!(!run(&mut own, 2, Verdict::Fail));
     assert_eq!(verdict(&own), Some(Verdict::Pass));
@@ -54,13 +60,13 @@ fn removed_check_has_no_result_and_mutes_no_other_check() {
     turn(&mut own, 3_000, [("host", Fail), ("app", Fail)]);
     assert_eq!(muted(&own), Some(named("host")));
     let all = |own: &CheckScheduler| -> Vec<Check> {
-        own.tracked.values().map(|tracked| tracked.check.to_released()).collect()
+        own.tracked.values().map(|tracked| tracked.check.to_stored()).collect()
     };
     let same = all(&own);
-    assert!(!own.set(same.into_iter(), second(4), 1), "nothing was removed");
+    assert!(!own.set(same.iter().map(Check::to_spec), second(4), 1), "nothing was removed");
     let mut rest = all(&own);
     rest.retain(|check| check.name == named("app"));
-    assert!(own.set(rest.into_iter(), second(4), 1));
+    assert!(own.set(rest.iter().map(Check::to_spec), second(4), 1));
     assert_eq!(own.states().keys().collect::<Vec<_>>(), [&named("app")]);
     assert_eq!(muted(&own), None);
 }
@@ -68,17 +74,23 @@ fn removed_check_has_no_result_and_mutes_no_other_check() {
 #[test]
 fn check_does_not_start_again_while_it_is_running() {
     let mut own = CheckScheduler::default();
-    own.set([check(2, 1)].into_iter(), Duration::ZERO, 1);
-    assert_eq!(own.due(second(1)).len(), 1);
-    assert!(own.due(second(9)).is_empty(), "the check is still running");
-    own.record_result(&name(), Verdict::Pass, "", second(9), Timestamp::default());
+    own.set([check(2, 1)].iter().map(Check::to_spec), Duration::ZERO, 1);
+    assert_eq!(own.start_due(second(1)).len(), 1);
+    assert!(own.start_due(second(9)).is_empty(), "the check is still running");
+    own.record_run(
+        &name(),
+        Verdict::Pass,
+        ("", CheckDetails::default()),
+        second(9),
+        Timestamp::default(),
+    );
     assert_eq!(own.next_due(), Some(second(2)), "overdue, so due immediately");
 }
 
 #[test]
 fn check_runs_right_after_a_step_and_again_after_settling() {
     let mut own = CheckScheduler::default();
-    own.set([check(1, 1)].into_iter(), Duration::ZERO, 1);
+    own.set([check(1, 1)].iter().map(Check::to_spec), Duration::ZERO, 1);
     run(&mut own, 1, Verdict::Fail);
     let settle = Duration::from_millis(500);
     own.verify(&name(), (IncidentId(9), 1), second(1), settle);
@@ -95,11 +107,17 @@ fn check_runs_right_after_a_step_and_again_after_settling() {
 #[test]
 fn check_run_started_before_the_step_ended_does_not_verify_it() {
     let mut own = CheckScheduler::default();
-    own.set([check(1, 1)].into_iter(), Duration::ZERO, 1);
+    own.set([check(1, 1)].iter().map(Check::to_spec), Duration::ZERO, 1);
     run(&mut own, 1, Verdict::Fail);
-    assert_eq!(own.due(second(2)).len(), 1);
+    assert_eq!(own.start_due(second(2)).len(), 1);
     own.verify(&name(), (IncidentId(9), 1), second(3), Duration::ZERO);
-    own.record_result(&name(), Verdict::Fail, "", second(4), Timestamp::default());
+    own.record_run(
+        &name(),
+        Verdict::Fail,
+        ("", CheckDetails::default()),
+        second(4),
+        Timestamp::default(),
+    );
     assert_eq!(own.states()[&name()].verified, None);
     assert!(run(&mut own, 4, Verdict::Pass));
     assert!(own.states()[&name()].verified.is_some());
@@ -116,17 +134,23 @@ fn family() -> CheckScheduler {
     let depends_on = std::collections::BTreeSet::from([named("host"), named("elsewhere")]);
     let child = Check { name: named("app"), depends_on, ..check(1, 1) };
     let mut own = CheckScheduler::default();
-    own.set([parent, child].into_iter(), Duration::ZERO, 1);
+    own.set([parent, child].iter().map(Check::to_spec), Duration::ZERO, 1);
     own
 }
 
 /// Runs the checks that are due, with the given results.
 fn turn(own: &mut CheckScheduler, millis: u64, results: [(&str, Verdict); 2]) -> Vec<String> {
     let mono = Duration::from_millis(millis);
-    let due: Vec<Name> = own.due(mono).into_iter().map(|check| check.name).collect();
+    let due: Vec<Name> = own.start_due(mono).into_iter().map(|check| check.name).collect();
     for name in &due {
         let result = results.iter().find(|(of, _)| *of == name.as_str()).unwrap().1;
-        own.record_result(name, result, "", mono, Timestamp::from_millis(millis));
+        own.record_run(
+            name,
+            result,
+            ("", CheckDetails::default()),
+            mono,
+            Timestamp::from_millis(millis),
+        );
     }
     due.iter().map(Name::to_string).collect()
 }
@@ -183,7 +207,7 @@ fn child_check_is_not_muted_while_its_parent_passes() {
 fn flapping_is_reported_only_if_enabled() {
     for flapping in [true, false] {
         let mut own = CheckScheduler::default();
-        own.set([Check { flapping, ..check(1, 1) }].into_iter(), Duration::ZERO, 1);
+        own.set([Check { flapping, ..check(1, 1) }].iter().map(Check::to_spec), Duration::ZERO, 1);
         let flaps = |own: &CheckScheduler| own.states()[&name()].flapping;
         for at in 1..=6 {
             run(&mut own, at, if at % 2 == 0 { Verdict::Fail } else { Verdict::Pass });
@@ -205,19 +229,19 @@ fn flapping_is_reported_only_if_enabled() {
 fn check_without_results_becomes_unknown_until_the_next_result() {
     let mut own = CheckScheduler::default();
     let slow = Check { stale_after: second(10), ..check(1, 1) };
-    own.set([slow].into_iter(), Duration::ZERO, 1);
+    own.set([slow].iter().map(Check::to_spec), Duration::ZERO, 1);
     run(&mut own, 1, Verdict::Pass);
-    assert_eq!(own.due(second(2)).len(), 1, "this run never ends");
+    assert_eq!(own.start_due(second(2)).len(), 1, "this run never ends");
     assert_eq!(own.next_due(), Some(second(11)));
     assert!(!own.expire(Duration::from_millis(10_999), Timestamp::from_millis(10_999)));
     assert!(own.expire(second(11), Timestamp::from_millis(11_000)));
     let state = own.states()[&name()].clone();
     assert_eq!((state.verdict, state.summary.as_str()), (Verdict::Unknown, "no result for 10s"));
     assert!(!own.expire(second(12), Timestamp::from_millis(12_000)), "told once");
-    assert!(own.record_result(
+    assert!(own.record_run(
         &name(),
         Verdict::Pass,
-        "",
+        ("", CheckDetails::default()),
         second(13),
         Timestamp::from_millis(13_000)
     ));
@@ -228,7 +252,7 @@ fn check_without_results_becomes_unknown_until_the_next_result() {
 fn jitter_delays_each_run_but_does_not_shift_the_schedule() {
     let mut own = CheckScheduler::default();
     let jitter = Duration::from_millis(500);
-    own.set([Check { jitter, ..check(1, 1) }].into_iter(), Duration::ZERO, 1);
+    own.set([Check { jitter, ..check(1, 1) }].iter().map(Check::to_spec), Duration::ZERO, 1);
     let first = own.next_due().unwrap();
     let mut offsets = std::collections::BTreeSet::new();
     for turn in 0..100 {
@@ -236,8 +260,14 @@ fn jitter_delays_each_run_but_does_not_shift_the_schedule() {
         let offset = due - first - second(turn);
         assert!(offset < jitter, "{offset:?}");
         offsets.insert(offset);
-        own.due(due);
-        own.record_result(&name(), Verdict::Pass, "", due, Timestamp::default());
+        own.start_due(due);
+        own.record_run(
+            &name(),
+            Verdict::Pass,
+            ("", CheckDetails::default()),
+            due,
+            Timestamp::default(),
+        );
     }
     assert!(offsets.len() > 20, "{offsets:?}");
 }

@@ -3,11 +3,10 @@
 //! A small mesh is probed at once. A large one is probed in waves of random hosts, until the answers rule out a storm.
 //! Each wave also has hosts from the zones of the suspects, because one zone can be a small part of the mesh.
 
-use crate::types::rendezvous_hash;
 use crate::{
     agent::context::AgentContext,
-    ledger::{internal::gossip_core::SMALL_MESH_MAX, topology::site},
-    types::id::PeerId,
+    ledger::{gossip_core::SMALL_MESH_MAX, topology::site},
+    types::{id::PeerId, rendezvous_hash},
 };
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -377,7 +377,7 @@ impl AgentContext {
 
     /// Whether this is a voter, and so many other hosts run that it need not be a witness.
     pub fn is_spared_as_witness(&self, peer: PeerId) -> bool {
-        self.expected().count > crate::ledger::internal::gossip_core::SMALL_MESH_MAX
+        self.expected().count > crate::ledger::gossip_core::SMALL_MESH_MAX
             && self.raft_status.voters.contains_key(&peer)
     }
 

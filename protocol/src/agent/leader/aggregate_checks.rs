@@ -95,7 +95,6 @@ enum Says {
 impl AgentContext {
     /// Counts an aggregate check with the results that this host knows; `None` for other kinds of
     /// checks.
-    #[doc(hidden)]
     pub fn count_hosts(&self, check: &CheckSpec) -> Option<Count> {
         let ProbeSpec::Aggregate(AggregateSpec { check: counted, quorum, .. }) = &check.probe
         else {

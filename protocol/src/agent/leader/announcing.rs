@@ -1,6 +1,6 @@
 //! The leader's memory of the risks and the letter that are on their way.
 
-use crate::types::{id::PeerId, internal::risk::RiskId, time::Timestamp};
+use crate::types::{id::PeerId, risk::RiskId, time::Timestamp};
 use std::{collections::BTreeMap, time::Duration};
 
 pub(super) type Key = (PeerId, RiskId);

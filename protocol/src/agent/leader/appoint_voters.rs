@@ -54,7 +54,6 @@ impl Agent {
     /// for that.
     ///
     /// The move has to come first, because the others would refuse the calls of a demoted voter.
-    #[doc(hidden)]
     pub fn hand_over_seat(&mut self, now: Now, loses_vote: impl Fn(PeerId) -> bool) -> bool {
         let (context, me) = (&self.context, self.context.info.id);
         let (group, at) = (&context.raft_status, context.clock.now(now));

@@ -54,7 +54,7 @@ pub(super) fn open_failing_checks(
         let speakers = context.speakers_on(peer, at);
         // The incidents of an outage open one by one, because each may make the next one needless.
         let is_opening = |check: &&Name| {
-            proposals.under_way.contains_key(&Proposal::Open(peer, (*check).clone()).into())
+            proposals.under_way.contains_key(&Proposal::Open(peer, (*check).clone()))
         };
         let outage_of = |check: &Name| Some(context.outage_of(peer, check)?.number);
         let mut opening =

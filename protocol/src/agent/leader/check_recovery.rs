@@ -2,7 +2,6 @@
 
 use crate::{
     explain::cause::why_declined,
-    internal::CheckDetails,
     ledger::incident::Incident,
     trigger::check::says,
     types::{
@@ -11,6 +10,7 @@ use crate::{
         id::Name,
         outcome::{Outcome, Part},
         refusal::Refusal,
+        report::CheckDetails,
         time::Timestamp,
         verdict::Verdict,
     },

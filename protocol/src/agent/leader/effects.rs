@@ -5,10 +5,9 @@ use crate::{
     agent::context::AgentContext,
     document::spec::ProbeSpec,
     explain::{cause, subject_of},
-    internal::{CheckDetails, ServiceStatus},
     ledger::{incident::Incident, jobs::TroubleKind, shared_check::spec_of_others},
     record::Trigger,
-    types::verdict::Verdict,
+    types::{report::CheckDetails, service_status::ServiceStatus, verdict::Verdict},
 };
 
 /// A lock screen shows little more, and the host follows.
@@ -33,7 +32,6 @@ impl AgentContext {
     }
 
     /// `None` unless the incident is open, and its host reports the state of a service.
-    #[doc(hidden)]
     pub fn effect_of(&self, incident: &Incident) -> Option<String> {
         let (name, is_site) = self.service_of(incident).filter(|_| !incident.state.is_over())?;
         let details = self.details_of(incident);

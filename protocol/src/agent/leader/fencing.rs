@@ -11,9 +11,8 @@ use crate::{
         failure_detector::suspicion::{RoundResult, SuspicionTracker},
         leader::notification_facts::Content,
     },
-    document::{Action, Power},
+    document::{Action, Power, spec::guard::Guard},
     fault_injection::{self, InjectedBug},
-    internal::Guard,
     ledger::incident::{Incident, NotificationKind},
     record::Record,
     types::{

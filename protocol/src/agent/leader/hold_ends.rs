@@ -5,15 +5,18 @@
 
 use super::notification_facts::Content;
 use crate::{
-    agent::{Agent, Output, context::AgentContext},
-    internal::{Envelope, NewProposal, SharedCause},
+    agent::{Agent, Output, Proposal, context::AgentContext},
     ledger::{
         incident::NotificationKind,
-        internal::{PackageHold, review_of},
+        package_holds::{PackageHold, rules::review_of},
     },
-    record::internal::{HoldReview, HoldStage, NewRecord, UpdateProgress},
+    record::{
+        Record,
+        updates::{HoldReview, HoldStage, UpdateProgress},
+    },
     trigger::description::shortened,
     types::{
+        report::SharedCause,
         time::{Now, Timestamp},
         verdict::Verdict,
     },
@@ -32,7 +35,7 @@ impl Agent {
             (self.log_now(now), &self.context, &mut self.leader.update_turns);
         let leads_for = now.mono.saturating_sub(self.leader.leader_since.unwrap_or(now.mono));
         turns.refresh(context, at, leads_for);
-        let mut all = Vec::from_iter(turns.unlogged(context).map(|it| (NewProposal::Trial, it)));
+        let mut all = Vec::from_iter(turns.unlogged(context).map(|it| (Proposal::Trial, it)));
         for hold in context.ledger.package_holds(at).filter(|_| leads_for >= INFORMED_AFTER) {
             let Some(known) = review_of(&context.ledger, hold) else { continue };
             let stage = context.next_stage(hold, known.stage, at);
@@ -51,13 +54,13 @@ impl Agent {
                 continue;
             };
             all.push((
-                NewProposal::HoldReview(hold.number),
+                Proposal::HoldReview(hold.number),
                 UpdateProgress { review: Some((hold.number, review)), trial: None },
             ));
         }
         for (proposal, progress) in all {
-            let record = Envelope::New(NewRecord::UpdateProgressed(progress.into()));
-            self.leader.proposals.propose(context, now, Envelope::New(proposal), record, out);
+            let record = Record::UpdateProgressed(progress.into());
+            self.leader.proposals.propose(context, now, proposal, record, out);
         }
     }
 }

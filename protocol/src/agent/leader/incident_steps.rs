@@ -11,13 +11,13 @@ use crate::{
         context::AgentContext,
         failure_detector::storm::HoldReason,
         leader::{Leader, replacing, side_effects, worker_choice},
+        standing_approvals::repair_claim,
     },
-    document::{Mode, internal::is_for_backend},
-    internal::repair_claim,
+    document::{Mode, repair::is_for_backend},
     ledger::{
         agentless_hosts::HANDING_OVER,
+        apply::claims::assignable_with,
         incident::{ATTEMPT_MARGIN, Incident},
-        internal::assignable_with,
         repair_rules,
     },
     record::Record,
@@ -131,15 +131,14 @@ impl Leader {
         match incident.state {
             IncidentState::HandedOver => (context.details_of(incident).has_failed_start
                 && context.is_start_due(incident, at))
-            .then_some(Record::Restarted { incident: id }),
+            .then_some(Record::Restarted { incident: id, is_for_undo: false }),
             IncidentState::Resolved | IncidentState::Closed => None,
             IncidentState::Verifying if !context.verified(incident, at) => None,
             IncidentState::Open
             | IncidentState::Acting
             | IncidentState::Verifying
             | IncidentState::Waiting => {
-                let is_pending =
-                    || self.proposals.under_way.contains_key(&Proposal::Step(id).into());
+                let is_pending = || self.proposals.under_way.contains_key(&Proposal::Step(id));
                 let is_due =
                     context.gossip_core().is_none() || (!is_pending() && turns.take(incident));
                 is_due.then(|| self.next_step_record(context, incident, at))?
@@ -193,7 +192,7 @@ impl Leader {
             return held(refusal);
         }
         if context.ledger.documents().may_restart(incident) || context.is_start_due(incident, at) {
-            return Some(Record::Restarted { incident: id });
+            return Some(Record::Restarted { incident: id, is_for_undo: false });
         }
         let Some(step) = incident.next_step() else {
             let what = incident.trigger.wording().unsolved;
@@ -296,6 +295,7 @@ impl Leader {
                     worker,
                     start_by,
                     until,
+                    claim: None,
                 })
             }
         }
@@ -318,7 +318,7 @@ fn ask(incident: &Incident, at: Timestamp) -> Option<Record> {
         None => {
             let until = at.plus(incident.needs_approval()?.within);
             let refusal = Refusal::AwaitingApproval { incident: id, step, until };
-            Some(Record::Held { incident: id, refusal })
+            Some(Record::Held { incident: id, refusal, edit: None })
         }
     }
 }
@@ -355,6 +355,9 @@ pub(super) fn hold(incident: &Incident, refusal: Refusal) -> Option<Record> {
                 | Refusal::QuorumLost { .. }
         )
     );
-    (!known && (!passing || seen_by_leader))
-        .then_some(Record::Held { incident: incident.id, refusal })
+    (!known && (!passing || seen_by_leader)).then_some(Record::Held {
+        incident: incident.id,
+        refusal,
+        edit: None,
+    })
 }

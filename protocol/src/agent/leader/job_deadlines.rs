@@ -8,8 +8,10 @@
 use crate::{
     agent::{Output, Proposal, context::AgentContext, leader::proposals::PendingProposals},
     document::spec::{CheckSpec, ProbeSpec},
-    ledger::internal::WholeLedger,
-    ledger::jobs::{Deadline, Job, RETRIES_WITHIN, WORDS_MAX},
+    ledger::{
+        jobs::{Deadline, Job, RETRIES_WITHIN, WORDS_MAX},
+        whole::WholeLedger,
+    },
     record::{Missing, Record, Silence, Trigger},
     types::{
         id::{Name, PeerId},
@@ -233,7 +235,6 @@ fn open_jobs(
 impl AgentContext {
     /// The host that an incident about a job is opened for. This is the job's own host if the check
     /// selects it. Otherwise it is the first selected host by name, preferably one that is up.
-    #[doc(hidden)]
     pub fn stand_in_for(&self, job: &Job, check: &CheckSpec) -> Option<PeerId> {
         let fits = |member: &Member| check.selector.fits(&member.labels);
         let group = || self.ledger.roster().hosts().filter(|(_, member)| fits(member));

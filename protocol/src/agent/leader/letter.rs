@@ -5,22 +5,20 @@ use super::{
     risk_messages::{groups, headline, recipients},
 };
 use crate::{
-    agent::{Agent, Output, context::AgentContext},
-    document::internal::{is_for_backend, repair_kind},
+    agent::{Agent, Output, Proposal, context::AgentContext, risks::known_risks},
+    document::repair::{is_for_backend, repair_kind},
     explain::subject_of,
-    internal::{Envelope, NewProposal, RepairKind, known_risks},
     ledger::{
+        announcements::week_began_at,
         incident::{Incident, NotificationKind},
-        internal::{standing_approvals_of, week_began_at},
+        standing_approvals::rules::standing_approvals_of,
     },
-    record::{
-        Trigger,
-        internal::{Announcement, NewRecord},
-    },
+    record::{Record, Trigger, announcement::Announcement},
     text::counted,
     types::{
+        healing::RepairKind,
         id::Labels,
-        internal::since,
+        since,
         time::{Now, Timestamp},
         verdict::Verdict,
     },
@@ -78,14 +76,8 @@ impl Agent {
             timer.due = Some(now.mono + Duration::from_secs(1));
         } else if !self.notes.is_unsent(&problem) {
             let told = Announcement { begins_week: true, ..Announcement::default() };
-            let record = Envelope::New(NewRecord::Announced(told.into()));
-            self.leader.proposals.propose(
-                context,
-                now,
-                Envelope::New(NewProposal::Week),
-                record,
-                out,
-            );
+            let record = Record::Announced(told.into());
+            self.leader.proposals.propose(context, now, Proposal::Week, record, out);
         }
     }
 }

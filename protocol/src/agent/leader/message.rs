@@ -9,15 +9,13 @@ use crate::{
         Notifier,
         template::{CAUSE, USUAL_TEXT, USUAL_TITLE},
     },
-    internal::EditId,
-    types::id::IncidentId,
+    types::{id::IncidentId, shared_change::EditId},
 };
 
 const SHARED_CHANGE: &str = "message shared change";
 
 impl Notification {
     /// Call it before adding a diagnosis. The approval only covers other hosts if that shows their change.
-    #[doc(hidden)]
     pub fn forget_other_hosts_unless(&mut self, shown: Option<EditId>) {
         self.facts.retain(|key, edit| key != SHARED_CHANGE || EditId::parse(edit) == shown);
     }

@@ -5,12 +5,12 @@
 use super::{check_incidents::failure, shared_causes::has_port};
 use crate::{
     agent::context::AgentContext,
-    internal::{CheckDetails, Server, SharedCause},
     record::Trigger,
     types::{
         health_report::CheckState,
         id::{Name, PeerId},
         member::Member,
+        report::{CheckDetails, Server, SharedCause},
         verdict::Verdict,
     },
 };

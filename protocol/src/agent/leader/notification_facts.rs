@@ -7,11 +7,12 @@ use crate::{
         template::{ALERT, Facts, JOB, LABEL, MESH_ID, PROBLEM, USUAL_TEXT, USUAL_TITLE},
     },
     ledger::incident::{Incident, Notice, NotificationKind, Subject},
-    types::internal::{clock_times::with_clock_times, text_order::in_order},
     types::{
+        clock_times::with_clock_times,
         health_report::TIME_ZONE,
         id::{IncidentId, Name},
         outcome::Outcome,
+        text_order::in_order,
         time::{Timestamp, format_span},
     },
 };

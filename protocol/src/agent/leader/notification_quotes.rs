@@ -21,7 +21,6 @@ impl Notification {
     }
 
     /// Adds what the affected host has found. Its `cause` replaces a quote of a step if that has no other content.
-    #[doc(hidden)]
     pub fn add_diagnosis(
         &mut self,
         notifier: &Notifier,
@@ -48,7 +47,6 @@ impl Notification {
     }
 
     /// Renders the message again, with a link to the same page at another address.
-    #[doc(hidden)]
     pub fn render_with_link(&mut self, web_url: &str, notifier: &Notifier) {
         if let Some(message) = Message::of(self).filter(|message| !message.link.is_empty()) {
             let link = format!("{web_url}/incidents/{}", self.incident);

@@ -17,7 +17,7 @@ use crate::{
     ledger::{
         apply::incident_closing::OVER,
         incident::{Incident, Notice},
-        internal::{has_later_call, later_failures},
+        overtaken::{has_later_call, later_failures},
         repair_rules::may_notify,
     },
     record::{DeliveryStatus, Record},
@@ -334,11 +334,6 @@ impl AgentContext {
         }
         let whom = if somebody { "not everyone" } else { "no one" };
         (!problems.is_empty()).then(|| format!("{whom} could be notified: {}", problems.join("; ")))
-    }
-
-    #[deprecated = "use `undelivered`"]
-    pub fn untold(&self, incident: &Incident) -> Option<String> {
-        self.undelivered(incident)
     }
 
     /// Returns why this host must not use a notifier. A notifier that runs a program needs operator

@@ -7,18 +7,20 @@ use crate::{
     agent::context::AgentContext,
     document::{
         Step,
-        internal::{heals_unasked, is_for_backend},
+        repair::{heals_unasked, is_for_backend},
     },
-    internal::{OutagePart, ServiceStatus, SharedCause},
     ledger::{
+        apply::incident_lifecycle::reaches_people_of,
+        first_restart::has_restarted_unasked,
         incident::{Incident, Notice, NotificationKind, Subject},
-        internal::{has_restarted_unasked, reaches_people_of},
     },
     record::Trigger,
     types::{
-        id::{Name, PeerId},
+        id::{IncidentId, Name, PeerId},
         incident_state::IncidentState,
         refusal::Refusal,
+        report::{OutagePart, SharedCause},
+        service_status::ServiceStatus,
         time::Timestamp,
         verdict::Verdict,
     },
@@ -53,18 +55,6 @@ enum Offer {
 
 /// The incidents of one host that can speak for their outages, each with the number of its outage.
 pub(crate) type Speakers<'a> = Vec<(u64, &'a Incident)>;
-
-pub(crate) mod internal {
-    use crate::{agent::context::AgentContext, ledger::incident::Incident, types::id::IncidentId};
-
-    /// The other open incident that stands for the outage of this one.
-    pub fn leading_incident(context: &AgentContext, incident: &Incident) -> Option<IncidentId> {
-        context.outage_of_incident(incident).filter(|_| !incident.state.is_over())?;
-        let all = context.ledger.open_incidents().filter(|it| context.is_one_outage(it, incident));
-        let best = all.max_by_key(|it| context.rank_of(it))?;
-        Some(best.id).filter(|id| *id != incident.id)
-    }
-}
 
 impl AgentContext {
     /// `None` unless the check and its runbook have the form of a recipe.
@@ -337,4 +327,12 @@ fn time_for_repair(incident: &Incident) -> Duration {
     let step = incident.in_flight().and_then(|it| incident.step(it.step));
     let heals = step.is_some_and(heals_unasked) || has_restarted_unasked(incident);
     if heals { HEALED_WITHIN } else { REPAIRED_WITHIN }
+}
+
+/// The other open incident that stands for the outage of this one.
+pub fn leading_incident(context: &AgentContext, incident: &Incident) -> Option<IncidentId> {
+    context.outage_of_incident(incident).filter(|_| !incident.state.is_over())?;
+    let all = context.ledger.open_incidents().filter(|it| context.is_one_outage(it, incident));
+    let best = all.max_by_key(|it| context.rank_of(it))?;
+    Some(best.id).filter(|id| *id != incident.id)
 }

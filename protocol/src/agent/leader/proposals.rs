@@ -1,9 +1,8 @@
 //! The decisions that the leader has proposed, and that its replica has not applied yet.
 
 use crate::{
-    agent::{Output, context::AgentContext},
-    internal::{AnyProposal, AnyRecord, Envelope, NewOutput},
-    record::{Entry, Position, Record},
+    agent::{Output, Proposal, context::AgentContext},
+    record::{Position, Record},
     types::time::Now,
 };
 use std::{collections::BTreeMap, time::Duration};
@@ -28,15 +27,14 @@ pub(crate) struct PendingProposal {
 
 #[derive(Debug, Clone, Default)]
 pub(in crate::agent) struct PendingProposals {
-    pub(super) under_way: BTreeMap<AnyProposal, PendingProposal>,
-    pub(in crate::agent) new_outputs: Vec<NewOutput>,
+    pub(super) under_way: BTreeMap<Proposal, PendingProposal>,
 }
 
 impl PendingProposals {
     pub(crate) fn proposed(
         &mut self,
         now: Now,
-        proposal: &AnyProposal,
+        proposal: &Proposal,
         result: &Result<(Position, crate::ledger::outcome::Outcome), String>,
     ) {
         let Some(way) = self.under_way.get_mut(proposal) else { return };
@@ -69,16 +67,13 @@ impl PendingProposals {
         &mut self,
         context: &AgentContext,
         now: Now,
-        proposal: impl Into<AnyProposal>,
-        record: impl Into<AnyRecord>,
+        proposal: Proposal,
+        record: Record,
         out: &mut Vec<Output>,
     ) {
-        let (proposal, entry) = (proposal.into(), context.entry(now, record.into()));
+        let entry = context.entry(now, record);
         let can_wait = context.gossip_core().is_some()
-            && matches!(
-                entry.released_record(),
-                Some(Record::Resolved { .. } | Record::Held { .. })
-            );
+            && matches!(entry.record, Record::Resolved { .. } | Record::Held { .. });
         if self.under_way.contains_key(&proposal)
             || (can_wait && self.under_way.len() >= UNHURRIED_MAX)
         {
@@ -86,16 +81,7 @@ impl PendingProposals {
         }
         let way = PendingProposal { until: now.mono + PROPOSE_AGAIN, at: None, is_refused: false };
         self.under_way.insert(proposal.clone(), way);
-        match (proposal, entry.record) {
-            (Envelope::Released(proposal), Envelope::Released(record)) => {
-                let entry = Entry { at: entry.at, by: entry.by, term: entry.term, record };
-                out.push(Output::Propose { proposal, entry });
-            }
-            (proposal, record) => {
-                let entry = context.entry(now, record);
-                self.new_outputs.push(NewOutput::Propose { proposal, entry });
-            }
-        }
+        out.push(Output::Propose { proposal, entry });
     }
 }
 
@@ -109,7 +95,7 @@ mod tests {
         for is_refused in [false, true] {
             let mut proposals = PendingProposals::default();
             let way = PendingProposal { until: AFTER_REFUSAL, at: Some(9), is_refused };
-            proposals.under_way.insert(Proposal::Step(IncidentId(1)).into(), way);
+            proposals.under_way.insert(Proposal::Step(IncidentId(1)), way);
             proposals.expire(10 * PROPOSE_AGAIN, 8);
             assert_eq!(proposals.under_way.len(), 1);
             proposals.expire(11 * PROPOSE_AGAIN, 9);

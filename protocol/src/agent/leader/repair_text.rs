@@ -5,12 +5,12 @@ use crate::{
     agent::context::AgentContext,
     document::{
         Step,
-        internal::{heals_unasked, is_for_backend},
+        repair::{heals_unasked, is_for_backend},
     },
     explain::{self, cause},
     ledger::{
+        first_restart::has_restarted_unasked,
         incident::{Fact, Incident},
-        internal::has_restarted_unasked,
         shared_check::spec_of_others,
     },
     record::Trigger,
@@ -154,7 +154,8 @@ impl AgentContext {
             } else if let Fact::Skipped(place, refusal) = &line.fact
                 && !incident.step(*place).is_some_and(|step| {
                     let details = self.details_of(incident);
-                    let loops = details.status == Some(crate::internal::ServiceStatus::Looping);
+                    let loops = details.status
+                        == Some(crate::types::service_status::ServiceStatus::Looping);
                     let is_by_host = matches!(refusal, Refusal::LocalPolicy { .. });
                     step.is_undo()
                         || (is_by_host && details.lacks_container)

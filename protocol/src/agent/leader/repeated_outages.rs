@@ -3,15 +3,18 @@
 //! Each sentence begins with a space.
 
 use crate::{
-    agent::context::AgentContext,
-    internal::{Cure, EarlierOutages, Recurrence, RepairKind, repair_claim},
+    agent::{context::AgentContext, standing_approvals::repair_claim},
     ledger::{
         incident::Incident,
-        internal::{recurrence_of, standing_approvals_of, usage_of, used_approval},
-        repair_results::RECURRING_AT,
+        repair_results::{RECURRING_AT, rules::recurrence_of},
+        standing_approvals::rules::{standing_approvals_of, usage_of, used_approval},
     },
     text::counted,
-    types::time::{Timestamp, format_span},
+    types::{
+        healing::{Cure, EarlierOutages, RepairKind},
+        recurrence::Recurrence,
+        time::{Timestamp, format_span},
+    },
 };
 use std::time::Duration;
 

@@ -10,7 +10,7 @@ use crate::{
             aggregate_checks::LeaderChecks, appoint_voters::VoterChanges, proposals::PROPOSE_AGAIN,
         },
     },
-    document::{By, Step, later_formats::TIME_TO_RECOVER},
+    document::{By, Step, marks::TIME_TO_RECOVER},
     ledger::incident::Incident,
     record::{Record, Trigger},
     types::{

@@ -5,19 +5,22 @@ use super::{
     notification_facts::Content,
 };
 use crate::{
-    agent::{Agent, Output, context::AgentContext},
-    document::{Channel, Severity},
-    internal::{Envelope, HostRisk, NewProposal, known_risks},
-    ledger::{
-        incident::NotificationKind,
-        internal::{SAID_RISKS_MAX, notifiers_for, said_risks},
+    agent::{
+        Agent, Output, Proposal,
+        context::AgentContext,
+        risks::{HostRisk, known_risks},
     },
-    record::internal::{Announcement, NewRecord},
+    document::{Channel, Severity},
+    ledger::{
+        announcements::{SAID_RISKS_MAX, notifiers_for, said_risks},
+        incident::NotificationKind,
+    },
+    record::{Record, announcement::Announcement},
     text::counted,
     trigger::description::shortened,
     types::{
         id::{Labels, Name},
-        internal::since,
+        since,
         time::Now,
     },
 };
@@ -98,14 +101,8 @@ impl Agent {
         let gone = state.gone(context, now);
         if !(said.is_empty() && gone.is_empty()) {
             let told = Announcement { said, gone, begins_week: false };
-            let record = Envelope::New(NewRecord::Announced(told.into()));
-            self.leader.proposals.propose(
-                context,
-                now,
-                Envelope::New(NewProposal::Risks),
-                record,
-                out,
-            );
+            let record = Record::Announced(told.into());
+            self.leader.proposals.propose(context, now, Proposal::Risks, record, out);
         }
     }
 }

@@ -5,12 +5,13 @@
 
 use crate::{
     agent::context::AgentContext,
-    internal::{CheckDetails, Server, ServiceStatus, SharedCause},
     ledger::incident::{Incident, Notice, NotificationKind},
     record::Trigger,
     trigger::description::shortened,
     types::{
         id::{Name, PeerId},
+        report::{CheckDetails, Server, SharedCause},
+        service_status::ServiceStatus,
         silence::Silence,
         time::Timestamp,
         verdict::Verdict,

@@ -4,10 +4,9 @@
 
 use crate::{
     agent::context::AgentContext,
-    internal::EditId,
     ledger::incident::{Incident, Notice, NotificationKind},
     trigger::description::shortened,
-    types::{time::Timestamp, verdict::Verdict},
+    types::{shared_change::EditId, time::Timestamp, verdict::Verdict},
 };
 use std::{collections::BTreeSet, time::Duration};
 

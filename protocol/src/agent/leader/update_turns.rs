@@ -5,16 +5,20 @@
 
 use crate::{
     agent::context::AgentContext,
-    internal::{AnyRecord, EditId, Envelope, Packages, ServiceStatus, SharedCause},
-    ledger::{incident::Incident, internal::trials},
-    record::internal::{
-        BadPackages, NewRecord, TRIALS_MAX, Trial, Trials, Unloaded, UpdateProgress,
+    ledger::{incident::Incident, package_holds::rules::trials},
+    record::{
+        Record,
+        updates::{BadPackages, TRIALS_MAX, Trial, Trials, Unloaded, UpdateProgress},
     },
     types::{
         id::PeerId,
-        internal::{numbered::Numbered, shared_change::is_plain_package, since},
         numbered,
+        numbered::Numbered,
+        report::SharedCause,
+        service_status::ServiceStatus,
+        shared_change::{EditId, Packages, is_plain_package},
         silence::Silence,
+        since,
         time::Timestamp,
     },
 };
@@ -201,7 +205,7 @@ impl UpdateTurns {
         context: &AgentContext,
         incident: &Incident,
         at: Timestamp,
-    ) -> Option<AnyRecord> {
+    ) -> Option<Record> {
         if !incident.needs_person() && !incident.notices.iter().any(|it| it.news.is_call()) {
             return None;
         }
@@ -238,7 +242,7 @@ impl UpdateTurns {
         let packages = found.or_else(|| Some(on_trial.collect()).filter(is_unexplained))?;
         let bad = BadPackages { incident: incident.id.0, service, packages };
         context.ledger.hold_for(&bad, at)?;
-        Some(Envelope::New(NewRecord::PackagesHeld(bad.into())))
+        Some(Record::PackagesHeld(bad.into()))
     }
 }
 

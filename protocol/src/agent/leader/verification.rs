@@ -6,12 +6,12 @@ use crate::{
         context::AgentContext,
         failure_detector::suspicion::SuspicionTracker,
         leader::{aggregate_checks::LeaderChecks, appoint_voters, ladders, unhandled},
+        summary_wording,
     },
-    document::{Action, Step, later_formats::TIME_TO_RECOVER, spec::CheckSpec},
+    document::{Action, Step, marks::TIME_TO_RECOVER, spec::CheckSpec},
     fault_injection::{self, InjectedBug},
     ledger::incident::{Attempt, Incident, Reboot},
     record::Trigger,
-    released::wording,
     trigger,
     types::{
         document_key::{DocumentKey, DocumentKind},
@@ -98,7 +98,7 @@ impl LeaderChecks {
                 crate::agent::leader::check_recovery::solved(
                     check,
                     state,
-                    &crate::internal::CheckDetails { has_expired_alert, ..details.clone() },
+                    &crate::types::report::CheckDetails { has_expired_alert, ..details.clone() },
                     opened,
                     incident,
                 )
@@ -257,7 +257,7 @@ impl AgentContext {
             matches!(incident.trigger, Trigger::Operator { .. }) && incident.attempts.is_empty();
         match starting.filter(|_| !is_ordered) {
             Some((check, state)) => {
-                let summary = wording::why_starting(&state.summary).to_owned();
+                let summary = summary_wording::why_starting(&state.summary).to_owned();
                 Err(Refusal::StillStarting { check: check.clone(), summary })
             }
             None => {

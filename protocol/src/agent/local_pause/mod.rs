@@ -1,11 +1,11 @@
 //! The pauses of this host. They hold its own steps at once, and all others when the log has them.
 
-pub(crate) mod holders;
+pub mod holders;
 pub(crate) mod state;
 
 use super::{Agent, Output, PendingFact, context::AgentContext};
 use crate::{
-    ledger::{incident::Incident, internal::paused_at},
+    ledger::{incident::Incident, pauses::rules::paused_at},
     record::{
         Record,
         pause::{Pause, PauseSource},
@@ -53,7 +53,6 @@ impl Agent {
     }
 
     /// Says whether the manual pause also holds the messages about the services of this host.
-    #[doc(hidden)]
     pub const fn set_quiet(&mut self, is_quiet: bool) {
         self.context.pauses.is_quiet = is_quiet;
     }

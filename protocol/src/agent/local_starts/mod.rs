@@ -7,8 +7,8 @@ mod rules;
 mod steps;
 
 use crate::{
-    internal::LocalStart,
     ledger::incident::Incident,
+    record::local_start::LocalStart,
     types::{
         id::Name,
         time::{Now, Timestamp},

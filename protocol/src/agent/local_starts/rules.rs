@@ -3,13 +3,15 @@
 use crate::{
     agent::Agent,
     document::Step,
-    internal::{LocalStart, ServiceStatus},
-    ledger::{incident::Incident, internal::wait_after_failed_starts, recent_repairs::HOUR},
-    record::Trigger,
+    ledger::{
+        apply::failed_starts::wait_after_failed_starts, incident::Incident, recent_repairs::HOUR,
+    },
+    record::{Trigger, local_start::LocalStart},
     types::{
         id::{IncidentId, Name},
         outcome::Outcome,
         refusal::Refusal,
+        service_status::ServiceStatus,
         time::{Now, Timestamp},
         verdict::Verdict,
     },

@@ -2,10 +2,9 @@
 
 use super::{LocalStarts, Phase};
 use crate::{
-    agent::{Agent, Output},
-    internal::{Envelope, LocalStart, NewOutput, NewPendingFact},
+    agent::{Agent, Output, PendingFact},
     ledger::incident::{Attempt, Incident},
-    record::{attempt_report::AttemptReport, internal::NewRecord},
+    record::{Record, attempt_report::AttemptReport, local_start::LocalStart},
     types::{id::IncidentId, outcome::Outcome, time::Now, verdict::Verdict},
 };
 use std::time::Duration;
@@ -23,7 +22,6 @@ const PASSES_WITHIN: Duration = Duration::from_secs(30);
 const UNLOGGED_MAX: usize = 1_000;
 const OUTPUT_BYTES_MAX: usize = 1 << 10;
 
-#[doc(hidden)]
 impl Agent {
     /// Takes the list that an earlier agent has saved.
     pub fn resume_local_starts(&mut self, mut starts: Vec<LocalStart>) {
@@ -60,18 +58,22 @@ impl Agent {
         if is_alone && starts.current.is_none() && !starts.is_saving && now.mono >= starts.save_at {
             self.begin_local_start(now);
         }
-        let starts = &mut self.local_starts;
+    }
+
+    /// Saves the list if it has changed, and sends its oldest finished start to the log.
+    pub(in crate::agent) fn record_local_starts(&mut self, now: Now, out: &mut Vec<Output>) {
+        let (starts, has_quorum) = (&mut self.local_starts, self.context.has_quorum());
         if starts.is_changed && !starts.is_saving && now.mono >= starts.save_at {
             (starts.is_changed, starts.is_saving) = (false, true);
-            self.new_outputs.push(NewOutput::SaveLocalStarts(starts.unlogged.clone()));
+            out.push(Output::SaveLocalStarts(starts.unlogged.clone()));
         }
         let is_over = |start: &&LocalStart| {
             start.report.is_some() && !starts.verifying.contains_key(&start.number)
         };
         if let Some(start) = starts.unlogged.first().filter(is_over).filter(|_| has_quorum).cloned()
         {
-            let fact = Envelope::New(NewPendingFact::LocalStart(start.number));
-            self.forward(now, fact, Envelope::New(NewRecord::StartedLocally(Box::new(start))), out);
+            let fact = PendingFact::LocalStart(start.number);
+            self.forward(now, fact, Record::StartedLocally(Box::new(start)), out);
         }
     }
 

@@ -18,7 +18,7 @@ pub(super) const ROUTES: &str = "routes";
 pub const ADDRESSES_MAX: usize = 8;
 
 /// As many as gossip with each other.
-const HOSTS_MAX: usize = crate::ledger::internal::gossip_core::SMALL_MESH_MAX;
+const HOSTS_MAX: usize = crate::ledger::gossip_core::SMALL_MESH_MAX;
 
 /// The way from one host to another, as of the last time when that other host was well.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

@@ -22,7 +22,6 @@ use facts::Path;
 use own::{PathSurvey, Pings};
 use summaries::closed_address;
 
-#[doc(hidden)]
 impl Agent {
     /// Returns whether a second survey has to confirm the result.
     pub fn record_survey(&mut self, now: Now, peer: PeerId, survey: PathSurvey) -> bool {

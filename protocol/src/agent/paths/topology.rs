@@ -3,14 +3,13 @@
 use super::facts::{self, Path};
 use crate::{
     agent::context::AgentContext,
-    types::{id::PeerId, internal::since, time::Timestamp},
+    types::{id::PeerId, since, time::Timestamp},
 };
 use std::{collections::BTreeMap, net::SocketAddr};
 
 /// If only one voter finds a host closed, the fault may be its own.
 const VOTERS_FOR_CLOSED: usize = 2;
 
-#[doc(hidden)]
 impl AgentContext {
     pub fn path(&self, from: PeerId, to: PeerId) -> Path {
         if from == self.info.id {

@@ -5,7 +5,7 @@ use crate::{
     document::Notifier,
     types::{
         id::{Name, PeerId},
-        internal::since,
+        since,
     },
 };
 
@@ -26,7 +26,6 @@ pub fn fact(lacking: impl Iterator<Item = (Name, Name)>) -> Option<(String, Stri
     (!pairs.is_empty()).then(|| (LACKS_SECRETS.to_owned(), pairs.join(" ")))
 }
 
-#[doc(hidden)]
 impl AgentContext {
     /// A secret of this notifier that a host has reported as missing.
     pub(super) fn lacked_secret(&self, peer: PeerId, notifier: &Name) -> Option<Name> {

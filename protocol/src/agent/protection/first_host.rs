@@ -9,7 +9,6 @@ pub const OPERATOR_KEY: &str = "operator_key";
 /// A smaller mesh can't lose its first host anyway.
 const HOSTS_MIN: usize = 3;
 
-#[doc(hidden)]
 impl AgentContext {
     pub fn first_host_warnings(&self) -> Vec<String> {
         if !self.could_lose_a_host() {

@@ -40,7 +40,6 @@ impl fmt::Display for Weakness {
     }
 }
 
-#[doc(hidden)]
 impl AgentContext {
     pub fn weaknesses(&self, at: Timestamp) -> Vec<Weakness> {
         // Such a host knows too few others.

@@ -9,7 +9,6 @@ use protocol::{
     agent::{
         Agent, AgentConfig, Assignment, DeliveryError, Input, LocalPolicy, Output, RaftStatus,
     },
-    internal::{self, AnyEntry, AnyInput, CheckDetails},
     ledger,
     record::{Entry, Position, ProbeResult, Record},
     types::{
@@ -17,6 +16,7 @@ use protocol::{
         id::{IncidentId, PeerId, RaftId},
         operators::Trust,
         peer_info::PeerInfo,
+        report::CheckDetails,
         time::{Now, Timestamp},
         verdict::Verdict,
     },
@@ -98,12 +98,12 @@ pub(crate) struct Driver {
     /// All outputs, each with its peer and time.
     pub(crate) outputs: Vec<(u64, u64, Output)>,
     /// The starts that each host has saved.
-    pub(crate) local_starts: BTreeMap<u64, Vec<internal::LocalStart>>,
+    pub(crate) local_starts: BTreeMap<u64, Vec<protocol::record::local_start::LocalStart>>,
     /// The hosts that a network split separates from the others.
     apart: BTreeSet<u64>,
     voters: BTreeMap<PeerId, RaftId>,
     learners: BTreeMap<PeerId, RaftId>,
-    queue: VecDeque<(u64, AnyInput)>,
+    queue: VecDeque<(u64, Input)>,
     /// The attempts that workers want to have confirmed, with the worker and the voter.
     pub(crate) to_confirm: Vec<(u64, u64, Assignment)>,
 }
@@ -327,28 +327,28 @@ impl Driver {
 
     /// Sends an input to an agent and processes everything that follows, without advancing the
     /// clock.
-    pub(crate) fn tell(&mut self, n: u64, input: impl Into<AnyInput>) {
+    pub(crate) fn tell(&mut self, n: u64, input: impl Into<Input>) {
         self.post(n, input);
         self.settle();
     }
 
     /// Queues an input for an agent. It is processed together with the next ones.
-    pub(crate) fn post(&mut self, n: u64, input: impl Into<AnyInput>) {
+    pub(crate) fn post(&mut self, n: u64, input: impl Into<Input>) {
         self.queue.push_back((n, input.into()));
     }
 
     pub(crate) fn commit(
         &mut self,
-        entry: impl Into<AnyEntry>,
+        entry: impl Into<Entry>,
     ) -> (Position, ledger::outcome::Outcome) {
         let entry = entry.into();
         self.index += 1;
         let position = Position { index: self.index, term: self.term };
-        let outcome = self.ledger.apply_any(position, &entry);
-        self.log.extend(entry.released_part().map(|entry| (position, entry)));
+        let outcome = self.ledger.apply(position, &entry);
+        self.log.push((position, entry.clone()));
         for n in self.hosts.keys().copied().collect::<Vec<_>>() {
             let entry = Some(entry.clone());
-            self.post(n, internal::committed(position, entry));
+            self.post(n, Input::Committed { position, entry });
         }
         (position, outcome)
     }
@@ -377,10 +377,7 @@ impl Driver {
                 continue;
             }
             let now = self.clock(n);
-            let outputs = self.host(n).agent.handle_any(now, input);
-            for output in self.host(n).agent.take_new_outputs() {
-                self.carry_out_new(n, output);
-            }
+            let outputs = self.host(n).agent.handle(now, input);
             for output in outputs {
                 self.outputs.push((n, self.now, output.clone()));
                 self.carry_out(n, output);

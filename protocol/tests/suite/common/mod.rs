@@ -445,6 +445,7 @@ impl Mesh {
             worker: id(worker),
             start_by: at(self.now + 10_000),
             until: at(self.now + 30_000).plus(timeout),
+            claim: None,
         }
     }
 

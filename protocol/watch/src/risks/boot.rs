@@ -1,6 +1,6 @@
 //! Finds the services that a reboot would not bring back.
 
-use protocol::internal::{Risk, RiskId, RiskKind};
+use protocol::types::risk::{Risk, RiskId, RiskKind};
 
 /// How a unit gets started.
 #[derive(Debug, Clone, Default)]

@@ -1,9 +1,9 @@
 //! Says when clients will refuse a chain of certificates.
 
 use super::roughly;
-use protocol::{
-    internal::{Risk, RiskId, RiskKind},
-    types::time::Timestamp,
+use protocol::types::{
+    risk::{Risk, RiskId, RiskKind},
+    time::Timestamp,
 };
 use std::time::Duration;
 

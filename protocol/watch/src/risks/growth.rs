@@ -5,8 +5,11 @@
 use super::roughly;
 use protocol::{
     anomaly::forecast::Trend,
-    internal::{Risk, RiskId, RiskKind},
-    types::{perfdata::Range, time::Timestamp},
+    types::{
+        perfdata::Range,
+        risk::{Risk, RiskId, RiskKind},
+        time::Timestamp,
+    },
 };
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, time::Duration};

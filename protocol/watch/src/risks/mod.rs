@@ -8,7 +8,7 @@ pub(crate) mod boot;
 pub(crate) mod certificates;
 pub(crate) mod growth;
 
-use protocol::internal::{Risk, RiskId};
+use protocol::types::risk::{Risk, RiskId};
 use std::{collections::BTreeMap, time::Duration};
 
 /// Until then, someone may still be at work.

@@ -15,7 +15,7 @@ use protocol::{
         time::{Now, Timestamp},
     },
 };
-use protocol_changes::internal::earlier;
+use protocol_changes::earlier;
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},

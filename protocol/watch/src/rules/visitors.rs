@@ -11,7 +11,7 @@ use crate::{
     sample::WorkSample,
 };
 use protocol::service::SiteAnswer;
-use protocol_changes::internal::earlier;
+use protocol_changes::earlier;
 use std::time::Duration;
 
 const SERVED_MIN: u32 = 3;

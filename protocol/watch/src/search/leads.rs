@@ -1,7 +1,7 @@
 //! Says which ports, disks and servers the errors of the involved services point to.
 
 use super::Search;
-use protocol::internal::Server;
+use protocol::types::report::Server;
 use protocol_changes::{
     Kind, Mentions, Role, ServiceNow, Undo,
     log_lines::{ports_in, server_in},

@@ -4,7 +4,7 @@
 //! deploy, and is still the best lead in an outage. So only the lines from right before the failure count as usual.
 
 use protocol::{explain::cause, types::time::Timestamp};
-use protocol_changes::{Failure, Service, internal::earlier, log_lines};
+use protocol_changes::{Failure, Service, earlier, log_lines};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 

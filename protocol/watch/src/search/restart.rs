@@ -5,7 +5,7 @@ use super::{
     routes::{Backend, ServerKind, SiteRoute},
 };
 use crate::{healing::Suspect, reason_to_ask::ReasonToAsk};
-use protocol::internal::Server;
+use protocol::types::report::Server;
 use protocol_changes::ServiceNow;
 use std::{collections::BTreeSet, net::IpAddr};
 

@@ -1,8 +1,8 @@
 //! A backend that has broken a client on another host.
 
 use super::host::{Host, fails, name};
-use crate::internal::*;
-use protocol::{internal::ServiceStatus, types::id::PeerId};
+use crate::*;
+use protocol::types::{id::PeerId, service_status::ServiceStatus};
 
 fn client() -> Client {
     Client { peer: PeerId::from_random(7), check: name("sites:shop") }

@@ -1,6 +1,6 @@
 //! Replays the inputs that real agents have recorded. `tests/faults.md` says how they get into `tests/corpus/watch`.
 
-use crate::{internal::*, requests::digest};
+use crate::{requests::digest, *};
 use protocol::types::{
     id::Name,
     time::{Now, Timestamp},
@@ -75,18 +75,19 @@ impl Recording {
             let count = outcomes.len();
             if let Input::Checked { check, result } = input {
                 // The recorded results of these checks come from the rules of that time.
-                let health = sampled.remove(check).filter(|it| match result.kind {
-                    CheckKind::Work | CheckKind::Site => true,
-                    CheckKind::Program => {
-                        it.effect().is_some()
+                let health =
+                    sampled.remove(check).filter(|it| match result.kind {
+                        CheckKind::Work | CheckKind::Site => true,
+                        CheckKind::Program => it.effect().is_some()
                             || result.status
-                                == Some(protocol::internal::ServiceStatus::AnswersWrongly)
-                    }
-                    CheckKind::Written
-                    | CheckKind::State
-                    | CheckKind::Probe
-                    | CheckKind::Listener => false,
-                });
+                                == Some(
+                                    protocol::types::service_status::ServiceStatus::AnswersWrongly,
+                                ),
+                        CheckKind::Written
+                        | CheckKind::State
+                        | CheckKind::Probe
+                        | CheckKind::Listener => false,
+                    });
                 let result = health.as_ref().map_or_else(
                     || result.clone(),
                     |it| CheckResult {

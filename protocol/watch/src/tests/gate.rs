@@ -1,12 +1,12 @@
 //! Replays the situations in which a start or a restart has done harm, and those that must still need no one.
 
-use crate::{gate::*, internal::*};
+use crate::{gate::*, *};
 use protocol::{
-    internal::LeftDown,
     service::{
         End, Exit, Phase, Purpose, ServiceFacts, ServiceHistory,
         ServiceState::{self, *},
     },
+    types::healing::LeftDown,
 };
 use std::time::Duration;
 

@@ -1,11 +1,10 @@
 //! A service that serves no one is told from its look-alikes, and an outage remembers its cure.
 
 use super::host::{Host, name};
-use crate::internal::*;
+use crate::*;
 use protocol::{
-    internal::{Cure, ServiceStatus},
     service::SiteAnswer,
-    types::verdict::Verdict,
+    types::{healing::Cure, service_status::ServiceStatus, verdict::Verdict},
 };
 use std::time::Duration;
 

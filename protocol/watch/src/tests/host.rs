@@ -1,11 +1,11 @@
 //! A host with the service `app`, which is sampled every ten seconds.
 
-use crate::internal::*;
+use crate::*;
 use protocol::{
-    internal::ServiceStatus,
     service::{Landing, SiteAnswer},
     types::{
         id::Name,
+        service_status::ServiceStatus,
         time::{Now, Timestamp},
     },
 };

@@ -1,8 +1,8 @@
 //! The results of several checks: which belong together, and which may end an incident.
 
 use super::host::{Host, name};
-use crate::internal::*;
-use protocol::internal::{OutagePart, ServiceStatus::*};
+use crate::*;
+use protocol::types::{report::OutagePart, service_status::ServiceStatus::*};
 
 type Check = (&'static str, CheckKind, &'static str);
 const SHOP: Check = ("sites:shop", CheckKind::Site, "nginx");

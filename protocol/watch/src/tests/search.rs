@@ -1,7 +1,7 @@
 //! The search for a cause finds the right backend, and spares it if the cause lies elsewhere.
 
-use crate::internal::*;
-use protocol::{internal::Server, types::time::Timestamp};
+use crate::*;
+use protocol::types::{report::Server, time::Timestamp};
 use protocol_changes::{Service, ServiceNow, Services};
 use std::net::IpAddr;
 

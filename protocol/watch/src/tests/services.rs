@@ -1,8 +1,8 @@
 //! Each fault of a running service, beside the harmless event that looks like it.
 
 use super::host::{Host, fails, name};
-use crate::internal::*;
-use protocol::internal::ServiceStatus;
+use crate::*;
+use protocol::types::service_status::ServiceStatus;
 use std::time::Duration;
 
 const DENIED: &str = "ERROR cannot send mail: Permission denied";
@@ -246,18 +246,12 @@ fn error_page_with_a_good_status_is_told_from_a_new_design() {
 
 #[test]
 fn what_a_release_has_learned_still_holds() {
-    use protocol::service::{ErrorContext, LoggedError, ServiceHistory, Severity};
-    let (mut history, mut host) = (ServiceHistory::default(), Host::new());
-    // The kind of `DENIED`, by the rule of release 0.4.0.
-    let usual = [LoggedError { kind: 0xe34c_dc56, severity: Severity::System }];
-    for now in [0, 60].map(Duration::from_secs) {
-        history.expected.ports.record(&[80].into(), None, now);
-        history.expected.errors.record(
-            &usual,
-            ErrorContext { now, ..ErrorContext::default() },
-            |_| false,
-        );
-    }
+    let mut host = Host::new();
+    // The number is the kind of `DENIED`, by the rule of release 0.4.0.
+    let history = serde_json::json!({ "expected": {
+        "ports": { "lasting": [80], "loaded": null },
+        "errors": { "is_learned": true, "harmless": [[0xe34c_dc56_u32, 3]], "reported": [] },
+    }});
     let (services, times) =
         (serde_json::json!({ "app": history }), (Default::default(), host.now.wall));
     host.watch = Watch::of_release(

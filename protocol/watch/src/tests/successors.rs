@@ -1,7 +1,7 @@
 //! A working site leaves its configuration.
 
 use super::host::{Host, fails, name};
-use crate::internal::*;
+use crate::*;
 use protocol::service::SiteAnswer;
 
 const SHOP: &str = "http://shop";

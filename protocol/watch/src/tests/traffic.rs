@@ -1,6 +1,6 @@
 //! The requests that a failing service still answers are compared with the log of its proxy.
 
-use crate::internal::*;
+use crate::*;
 use std::{net::SocketAddr, time::Duration};
 
 /// How many looks lie between two requests of each kind. 0 means never.

@@ -7,13 +7,13 @@ use super::{
     file::{self, File},
 };
 use names::Names;
-use protocol::ledger::internal::gossip_core::SMALL_MESH_MAX;
 use protocol::{
     document::{
         Document,
         bundle::{Bundle, Source},
         validate::read_bundle,
     },
+    ledger::gossip_core::SMALL_MESH_MAX,
     types::{document_key::DocumentKey, id::Name, time::format_span},
 };
 use std::{

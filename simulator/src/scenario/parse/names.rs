@@ -231,9 +231,10 @@ impl Names<'_> {
                     crate::scenario::BadChange { name, is_package },
                 ))
             }
-            EventAction::StopService => {
-                peer(HostAction::SetStatus(check()?, protocol::internal::ServiceStatus::Stopped))
-            }
+            EventAction::StopService => peer(HostAction::SetStatus(
+                check()?,
+                protocol::types::service_status::ServiceStatus::Stopped,
+            )),
             EventAction::Mend => peer(HostAction::Mend(check()?)),
             EventAction::Flap => {
                 let every = given.every.ok_or_else(|| missing("every"))?;

@@ -68,7 +68,7 @@ impl World<'_> {
         let at = self.hosts[&to].log_now(self.time);
         let record = request.record.clone();
         let entry = Entry { at, by, term: self.raft.term, record };
-        self.forward_arrives(Client::Surgeon(Box::new(request)), by, to, entry.into());
+        self.forward_arrives(Client::Surgeon(Box::new(request)), by, to, entry);
     }
 
     /// Sends the ledger's answer to the agent. If the entry was not committed, there is no answer,

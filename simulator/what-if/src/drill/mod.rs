@@ -42,9 +42,7 @@ use std::{
     time::Duration,
 };
 
-#[doc(hidden)]
 pub use stops::Stop;
-#[doc(hidden)]
 pub use warnings::Warning;
 
 /// The stops of further checks are not played.
@@ -134,7 +132,6 @@ impl Drill<'_> {
     ///
     /// # Errors
     /// If a stop can't be played.
-    #[doc(hidden)]
     pub fn stops(&self, progress: Progress<'_>) -> Result<Vec<Stop>, String> {
         let mesh = self.mesh.around(&[], HOSTS_MAX);
         let stage = self.stage(&mesh);
@@ -154,7 +151,6 @@ impl Drill<'_> {
     ///
     /// # Errors
     /// If a fault can't be played.
-    #[doc(hidden)]
     pub fn warnings(&self) -> Result<Vec<Warning>, String> {
         let mesh = self.mesh.around(&[], HOSTS_MAX);
         warnings::of(self, &self.stage(&mesh))

@@ -8,9 +8,8 @@ use super::{
 use crate::script::{Script, row};
 use protocol::{
     document::spec::CheckSpec,
-    internal::ServiceStatus,
     ledger::past::{Handling, runs},
-    types::id::Name,
+    types::{id::Name, service_status::ServiceStatus},
 };
 use serde::Serialize;
 use simulator::trial::Trial;
@@ -25,7 +24,6 @@ pub(super) const ASK_A_SERVICE: [&str; 8] =
 
 /// The result of a stop of one service on one host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Stop {
     pub check: Name,
     pub host: Name,

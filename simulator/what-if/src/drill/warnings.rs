@@ -29,7 +29,6 @@ const HALF_HOUR: Duration = Duration::from_secs(1_800);
 const REMOTE: [&str; 4] = ["HEARTEN_", "ssh", " -H", "--host"];
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Warning {
     pub kind: WarningKind,
     pub effect: String,
@@ -38,7 +37,6 @@ pub struct Warning {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum WarningKind {
     Harm,
     NeverActs,

@@ -6,17 +6,18 @@ use crate::{
     steps::step_error::StepError,
 };
 use node_host::{
-    internal::{Running, unloaded_edit},
-    services::{Target, uptime},
+    changes::unloaded_edit,
+    services::{Target, healing::Running, uptime},
 };
 use protocol::{
+    agent::service_steps::{is_free_to_act, may_heal},
     document::spec::ProbeSpec,
-    internal::{RepairClaim, RepairKind, is_free_to_act, may_heal},
     service::{Phase, ServiceState},
+    types::healing::{RepairClaim, RepairKind},
 };
 use protocol_watch::{
+    ReasonToAsk, Suspect,
     gate::{Case, Consent, Evidence, Fact, Failure, Halt, LastLook, Permit, Question, Wish},
-    internal::{ReasonToAsk, Suspect},
 };
 use std::{collections::BTreeSet, time::Duration};
 

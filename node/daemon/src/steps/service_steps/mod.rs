@@ -13,22 +13,26 @@ use gate::Request;
 use node_host::{
     changes::Explanation,
     environment::Environment,
-    internal::{reload_container, reload_unit},
-    services::{ProgramService, Target, UnitService},
+    services::{
+        ProgramService, Target, UnitService,
+        healing::{reload_container, reload_unit},
+    },
     steps::supervisor::StepOrder,
 };
 use protocol::{
-    agent::{WorkOrder, output::Variables},
-    document::spec::{CheckSpec, ProbeSpec, ServiceName},
+    agent::{WorkOrder, output::Variables, standing_approvals::approvals_in_place_of_a_person},
+    document::{
+        parse::standing_approval::StandingApproval,
+        spec::{CheckSpec, ProbeSpec, ServiceName},
+    },
     explain::cause,
-    internal::{StandingApproval, approvals_in_place_of_a_person},
     record::attempt_report::AttemptReport,
     service::{Phase, ServiceAction, ServiceStep, StepTarget},
     types::{outcome::Outcome, verdict::Verdict},
 };
 use protocol_watch::{
+    TargetKind,
     gate::{Permit, Wish},
-    internal::TargetKind,
 };
 use targets::Wanted;
 

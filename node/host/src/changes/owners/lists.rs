@@ -3,7 +3,7 @@
 //! Uploads are too many for the history. But their inodes mostly follow each other, so a list of ranges is short.
 
 use protocol::types::time::Timestamp;
-use protocol_changes::{State, internal::RECURSION_TAKES};
+use protocol_changes::{RECURSION_TAKES, State};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, path::Path, time::Duration};
 

@@ -11,10 +11,7 @@ use super::{
 };
 use crate::services::configuration::changed_at;
 use lists::{Owner, OwnerList, OwnerLists};
-use protocol_changes::{
-    History, State, Undo,
-    internal::{RECURSION_TAKES, is_of_same_file, is_recursive},
-};
+use protocol_changes::{History, RECURSION_TAKES, State, Undo, is_of_same_file, is_recursive};
 use rustix::{
     fs::{AtFlags, Mode, OFlags, chownat, openat},
     io::Errno,

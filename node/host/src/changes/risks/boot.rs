@@ -12,8 +12,8 @@ use crate::{
     survey,
     system::{Facts, filesystems::Filesystem, mounts},
 };
-use protocol::internal::Risk;
-use protocol_watch::internal::{BootGap, MountLook, Starter};
+use protocol::types::risk::Risk;
+use protocol_watch::{BootGap, MountLook, Starter};
 use std::{
     collections::BTreeSet,
     fs,

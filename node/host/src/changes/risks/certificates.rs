@@ -9,8 +9,11 @@ use crate::{
     services::uptime, sites, system::service_memory::wall_clock,
 };
 use futures::{StreamExt, stream};
-use protocol::{explain::cause, internal::Risk, types::time::Timestamp};
-use protocol_watch::internal::{Certificate, Expiry};
+use protocol::{
+    explain::cause,
+    types::{risk::Risk, time::Timestamp},
+};
+use protocol_watch::{Certificate, Expiry};
 use rustls_pki_types::{CertificateDer, ServerName, pem::PemObject};
 use std::{
     cell::LazyCell,
@@ -206,7 +209,7 @@ fn parsed(chain: &Chain, is_root: impl Fn(&[u8]) -> bool) -> Vec<Certificate> {
 
 /// The latest line that has an error and the name.
 async fn renewal_error(name: &str, port: Option<&Port>) -> Result<Option<String>, String> {
-    let since = protocol_changes::internal::earlier(wall_clock(), ERRORS_COUNT_FOR);
+    let since = protocol_changes::earlier(wall_clock(), ERRORS_COUNT_FOR);
     let mut text = String::new();
     if let Some(port) = port.filter(|it| it.service.ends_with(".service")) {
         text = journal::between(&format!("--unit={}", port.service), since, None).await;

@@ -176,7 +176,7 @@ impl ContainerView {
 mod tests {
     use super::{super::sandbox::SandboxRun, *};
     use crate::changes::access::Writer;
-    use protocol_changes::internal::TestRun;
+    use protocol_changes::TestRun;
     use std::process::Command;
 
     fn view(mounts: &[(&str, &Path)], ids: &[u32]) -> ContainerView {

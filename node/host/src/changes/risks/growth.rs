@@ -11,8 +11,8 @@ use crate::{
     services::usage::memory_of,
     system::{FRESH, filesystems::Filesystem, mounts},
 };
-use protocol::{internal::Risk, types::time::Now};
-use protocol_watch::internal::{Growth, Measure, Resource};
+use protocol::types::{risk::Risk, time::Now};
+use protocol_watch::{Growth, Measure, Resource};
 use std::{fs, path::Path, time::Duration};
 
 const FILE: &str = "growth.json";

@@ -26,12 +26,12 @@ use super::{
 };
 use crate::{
     services::uptime,
-    system::{Facts, internal::refresh_facts, service_memory::wall_clock},
+    system::{Facts, service_memory::wall_clock},
 };
 use look::{Look, Occasion};
-use protocol::{internal::Risk, types::time::Now};
-use protocol_changes::{Services, internal::Outlook};
-use protocol_watch::internal::Ripening;
+use protocol::types::{risk::Risk, time::Now};
+use protocol_changes::{Outlook, Services};
+use protocol_watch::Ripening;
 use running::Running;
 use std::{
     collections::BTreeSet,
@@ -88,7 +88,7 @@ impl RiskSearch {
         (changes, facts): (&Changes, &Facts),
         policy: &TestPolicy,
     ) -> Result<Outlook, String> {
-        refresh_facts(facts);
+        facts.refresh();
         let (mut memory, services) = (self.memory.lock().await, changes.services().await);
         let look = Look { changes, facts, policy, occasion: Occasion::Asked };
         let known = BTreeSet::from_iter(services.keys().cloned());

@@ -11,10 +11,7 @@ use crate::changes::{
     store::{HISTORY, Store},
 };
 use protocol::types::time::Timestamp;
-use protocol_changes::{
-    History, Services,
-    internal::{NextStart, Outlook, StartHost},
-};
+use protocol_changes::{History, NextStart, Outlook, Services, StartHost};
 use rustls_pki_types::{CertificateDer, pem::PemObject};
 use serde::de::IgnoredAny;
 use std::sync::Arc;

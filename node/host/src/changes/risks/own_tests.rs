@@ -20,11 +20,7 @@ use crate::{
     system::{FRESH, processes},
 };
 use protocol::{explain::cause, types::time::Timestamp};
-use protocol_changes::{
-    Role, Scope,
-    internal::{OwnTest, TestRun},
-    log_lines,
-};
+use protocol_changes::{OwnTest, Role, Scope, TestRun, log_lines};
 use std::{
     collections::BTreeMap,
     fs::Metadata,

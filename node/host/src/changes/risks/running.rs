@@ -10,8 +10,8 @@ use crate::{
     },
     system::FRESH,
 };
-use protocol_changes::{Service, Services, internal::Lack};
-use protocol_watch::internal::BootGap;
+use protocol_changes::{Lack, Service, Services};
+use protocol_watch::BootGap;
 use std::{
     fs, io,
     os::unix::fs::MetadataExt,

@@ -13,9 +13,9 @@ use crate::{
     process::{self, ExitReason, RunOptions},
     system::mounts,
 };
-use node_net::internal::lookup;
+use node_net::lookup;
 use protocol::document::command::Command;
-use protocol_changes::internal::TestRun;
+use protocol_changes::TestRun;
 use regex::Regex;
 use std::{collections::BTreeMap, path::Path, sync::LazyLock, time::Duration};
 use tokio_util::sync::CancellationToken;

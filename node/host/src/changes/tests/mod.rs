@@ -17,10 +17,7 @@ use super::{
 };
 use crate::system::service_memory::wall_clock;
 use protocol::types::time::Timestamp;
-use protocol_changes::{
-    History, Host, Services, State, Subject, Undo,
-    internal::{Record, UndoRequest},
-};
+use protocol_changes::{History, Host, Record, Services, State, Subject, Undo, UndoRequest};
 use std::{collections::BTreeMap, fs, path::PathBuf, process::Command};
 
 struct Folder {

@@ -1,7 +1,7 @@
 //! Checkouts, release links, dependencies and whole folders.
 
 use super::*;
-use protocol_changes::internal::Obstacle;
+use protocol_changes::Obstacle;
 
 const COMMIT: &str = "git add -A; git -c user.name=Dev -c user.email=dev@example commit -qm";
 

@@ -63,11 +63,11 @@ async fn log_check_sees_each_new_line_once_through_rotations() {
     let (folder, tools) = (tempfile::tempdir().unwrap(), tools());
     let path = folder.path().canonicalize().unwrap().join("app.log");
     let rotated = path.with_added_extension("1");
-    let check = written(&format!(
+    let check = spec(&format!(
         "log = {{ path = '{}', matches = 'ERROR', ignore = 'harmless' }}",
         path.display()
     ));
-    let look = async || run_check(&check, &Environment::default(), &tools).await;
+    let look = async || run_spec(&check, &Environment::default(), &tools, None).await.0;
     append(&path, "ERROR from before the first run\n");
     is(&look().await, Verdict::Pass, "no line");
     append(&path, "fine\nERROR, but harmless\nERR");
@@ -94,9 +94,9 @@ async fn log_check_sees_each_new_line_once_through_rotations() {
         "HEARTEN_LAST_REPAIR".to_owned(),
         "INC-1/1".to_owned(),
     )]));
-    is(&run_check(&check, &repaired, &tools).await, Verdict::Pass, "no line");
+    is(&run_spec(&check, &repaired, &tools, None).await.0, Verdict::Pass, "no line");
     append(&path, "ERROR 8\n");
-    is(&run_check(&check, &repaired, &tools).await, Verdict::Fail, "1 line");
+    is(&run_spec(&check, &repaired, &tools, None).await.0, Verdict::Fail, "1 line");
 }
 
 #[tokio::test]
@@ -203,7 +203,7 @@ async fn pattern_lists_real_file_systems_and_names_its_limit() {
         ..tools()
     };
     let list =
-        async |lines: &str| observe(&written(lines), &Environment::default(), &tools, None).await;
+        async |lines: &str| run_spec(&spec(lines), &Environment::default(), &tools, None).await;
     let (_, items) = list("disk = '*'\nexcept = '/boot*'").await;
     assert_eq!(
         items,
@@ -233,7 +233,7 @@ async fn mount_point_that_is_no_text_is_covered_and_measured() {
             format!("1 1 8:1 / {point} rw - ext4 x rw\n"),
         )
         .unwrap();
-        observe(&written("disk = '*'"), &Environment::default(), &tools, None).await
+        run_spec(&spec("disk = '*'"), &Environment::default(), &tools, None).await
     };
     assert_eq!(list(&point).await.1, Some(Observation::Items(vec![point.clone()])));
     assert!(run(&format!("disk = '{point}'")).await.summary.contains("% full"));

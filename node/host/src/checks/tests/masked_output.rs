@@ -11,8 +11,8 @@ async fn run_with_file(secrets: &str, lines: &str) -> CheckRun {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, secrets).unwrap();
     let (check, secrets) =
-        (Check { timeout: LONG, ..written(lines) }, Secrets::at(file.path().into()));
-    let (mut run, _) = observe(&check, &Environment::default(), &tools(), Some(&secrets)).await;
+        (CheckSpec { timeout: LONG, ..spec(lines) }, Secrets::at(file.path().into()));
+    let (mut run, _) = run_spec(&check, &Environment::default(), &tools(), Some(&secrets)).await;
     run.command.clear();
     assert!(!format!("{run:?}").contains("Qx7#"), "{run:?}");
     run

@@ -15,7 +15,7 @@ use crate::{
     checks::tools::HostInfo, http_client::HttpClient, plugins::phase_results::Plugins,
     system::Facts,
 };
-use protocol::document::{Check, bundle::Source, parse::parse};
+use protocol::document::{bundle::Source, parse::parse};
 use std::collections::BTreeMap;
 
 const LONG: Duration = Duration::from_secs(10);
@@ -43,10 +43,6 @@ every = \"30s\"
     let source = Source { file: "it.toml".to_owned(), text };
     let parsed = parse(&source).unwrap_or_else(|problems| panic!("{problems}"));
     parsed[0].spec().as_check().unwrap().clone()
-}
-
-fn written(lines: &str) -> Check {
-    spec(lines).to_released()
 }
 
 async fn run_with(tools: &Tools, lines: &str, timeout: Duration) -> CheckRun {

@@ -114,8 +114,8 @@ async fn secret_reaches_only_its_server_and_is_masked() {
     )]));
     let ask = async |path: &str, keys: &str| {
         let check =
-            written(&format!("http = 'http://{address}/{path}'\nfollow_redirects = true\n{keys}"));
-        observe(&check, &variables, &tools(), Some(&Secrets::at(file.path().into()))).await.0
+            spec(&format!("http = 'http://{address}/{path}'\nfollow_redirects = true\n{keys}"));
+        run_spec(&check, &variables, &tools(), Some(&Secrets::at(file.path().into()))).await.0
     };
     let header = "headers = { x-token = '${secret:token}' }\nbody = 'correct-horse'";
     let ran = ask("moved", header).await;
@@ -205,7 +205,7 @@ async fn tcp_check_needs_the_expected_answer() {
     let closed = test_support::ClosedPort::reserve().unwrap();
     let lines =
         lines.replace(&listener.local_addr().unwrap().to_string(), &closed.address().to_string());
-    let (_, observation) = observe(&written(&lines), &Environment::default(), &tools(), None).await;
+    let (_, observation) = run_spec(&spec(&lines), &Environment::default(), &tools(), None).await;
     assert_eq!(observation, Some(Observation::Refusal));
 }
 
@@ -222,8 +222,8 @@ async fn plain_exit_codes_only_pass_or_fail() {
 #[tokio::test]
 async fn refusal_is_told_from_an_answer_that_quotes_one() {
     let observed = async |lines: String| {
-        let check = Check { timeout: LONG, ..written(&lines) };
-        let (run, observation) = observe(&check, &Environment::default(), &tools(), None).await;
+        let check = CheckSpec { timeout: LONG, ..spec(&lines) };
+        let (run, observation) = run_spec(&check, &Environment::default(), &tools(), None).await;
         assert_eq!(run.verdict, Verdict::Fail, "{}", run.summary);
         observation
     };

@@ -64,9 +64,9 @@ async fn only_a_fatal_signal_is_a_crash() {
         let pidfile = tempfile::NamedTempFile::new().unwrap();
         let child = start("ulimit -c 0; exec sleep 600", pidfile.path());
         let (watch, mut ends) = ServiceWatch::new(Facts::default());
-        let check = written(&format!("process = {{ pidfile = '{}' }}", pidfile.path().display()));
+        let check = spec(&format!("process = {{ pidfile = '{}' }}", pidfile.path().display()));
         let pid = child.0.id();
-        watch.watch(&check, Verdict::Pass);
+        watch.follow(&check, Verdict::Pass);
         let is_watched = || {
             let mut files = std::fs::read_dir("/proc/self/fdinfo").unwrap().flatten();
             files.any(|file| {

@@ -22,7 +22,6 @@ const ANSWER_BYTES_MAX: usize = 16 << 20;
 const QUOTED_BYTES_MAX: usize = 4 << 10;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum ContainerError {
     #[error("there is no {}: start Docker, run `systemctl enable --now podman.socket`, or set \"socket\"", SOCKETS.join(" or "))]
     NoEngine,

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::system::{FRESH, Facts, RECENT, filesystems, service_memory::uptime};
 use node_disk::blocking::run_blocking;
-use protocol_changes::internal::{Image, ImageChoice, ImageHost, KeptImages};
+use protocol_changes::{Image, ImageChoice, ImageHost, KeptImages};
 use reqwest::Method;
 use serde::Deserialize;
 use std::{collections::BTreeSet, path::PathBuf, time::Duration};

@@ -15,7 +15,7 @@ mod container;
 pub(crate) mod definition;
 mod events;
 pub(crate) mod injected;
-pub(crate) mod kept_images;
+pub mod kept_images;
 pub(crate) mod listing;
 pub(crate) mod origin;
 mod podman_socket;

@@ -5,7 +5,7 @@ use super::{
     service::age,
 };
 use crate::system::{Facts, Found, RECENT};
-use protocol_watch::internal::{Health, SwarmTask, TaskState, judge_replicas};
+use protocol_watch::{Health, SwarmTask, TaskState, judge_replicas};
 use serde_json::Value;
 use std::collections::BTreeMap;
 

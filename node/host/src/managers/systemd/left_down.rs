@@ -10,10 +10,10 @@ use crate::{
     system::{Facts, package_managers, processes, service_memory::uptime},
 };
 use protocol::{
-    internal::{LeftDown, forget_restarts_of_boot},
-    service::Ending,
+    service::{Ending, history::forget_restarts_of_boot},
+    types::healing::LeftDown,
 };
-use protocol_watch::internal::DownLook;
+use protocol_watch::DownLook;
 use std::{
     fs,
     time::{Duration, SystemTime},

@@ -22,7 +22,7 @@ mod facts;
 pub(crate) mod journal;
 pub(crate) mod journal_stream;
 mod journal_writes;
-pub(crate) mod left_down;
+pub mod left_down;
 pub(crate) mod one_offs;
 mod relations;
 pub(crate) mod service;

@@ -6,11 +6,19 @@ fn shipped(name: &str) -> String {
     format!("{}/../plugins/{name}", env!("CARGO_MANIFEST_DIR"))
 }
 
-async fn phase(bench: &Bench, probe: &PluginProbe, phase: Phase) -> Answer {
+async fn phase(bench: &Bench, probe: &PluginSpec, phase: Phase) -> Answer {
     let check = bench.check();
     let (environment, cancel) = (Environment::default(), CancellationToken::new());
-    let run =
-        run_phase(phase, (&check, probe), &environment, &bench.tools, bench.timeout, &cancel).await;
+    let run = run_phase(
+        phase,
+        (&check, probe),
+        &environment,
+        &bench.tools,
+        bench.timeout,
+        &cancel,
+        &Mask::default(),
+    )
+    .await;
     run.answer.unwrap_or_else(|fault| panic!("{fault}: {} {}", run.output, run.errors))
 }
 
@@ -19,7 +27,7 @@ async fn shell_example_scans_analyzes_and_heals() {
     let bench = Bench::new();
     let flag = bench.folder.path().join("app/ready");
     let argv = vec![shipped("flag.sh"), flag.display().to_string()];
-    let probe = PluginProbe { argv, settings: BTreeMap::new(), facts: BTreeSet::new() };
+    let probe = PluginSpec { argv, settings: BTreeMap::new(), facts: BTreeSet::new() };
     let scan = phase(&bench, &probe, Phase::Scan).await;
     assert_eq!(scan.summary(), format!("{} is missing", flag.display()));
     let analysis = phase(&bench, &probe, Phase::Analyse).await;
@@ -47,7 +55,7 @@ async fn python_example_scans_analyzes_and_heals() {
         ("max_age".to_owned(), Setting::Integer(600)),
     ]);
     let probe =
-        PluginProbe { argv: vec![shipped("stuck-files.py")], settings, facts: BTreeSet::new() };
+        PluginSpec { argv: vec![shipped("stuck-files.py")], settings, facts: BTreeSet::new() };
     let scan = phase(&bench, &probe, Phase::Scan).await;
     assert_eq!(scan.findings.len(), 1);
     assert_eq!(scan.findings[0].details["path"], folder.join("old").display().to_string());

@@ -4,11 +4,11 @@ mod examples;
 
 use super::*;
 use crate::{
-    checks::{self as check, CheckRun, run_check, tools::HostInfo},
+    checks::{self as check, CheckRun, run_spec, tools::HostInfo},
     process::tests::{HOUR, alive_with, must_end},
 };
 use protocol::{
-    document::{Check, FactKind, PluginProbe, Probe, Setting},
+    document::{Check, FactKind, Probe, Setting, command::Command, spec::ProbeSpec},
     types::id::Name,
 };
 use serde_json::Value;
@@ -46,29 +46,43 @@ impl Bench {
         fs::set_permissions(self.path(), fs::Permissions::from_mode(mode)).unwrap();
     }
 
-    fn probe(&self) -> PluginProbe {
+    fn probe(&self) -> PluginSpec {
         let settings = BTreeMap::from([
             ("limit".to_owned(), Setting::Number("1.5".to_owned())),
             ("names".to_owned(), Setting::List(vec![Setting::Text("a".to_owned())])),
         ]);
         let argv = vec![self.path().to_string_lossy().into_owned()];
-        PluginProbe { argv, settings, facts: self.facts.clone() }
+        PluginSpec { argv, settings, facts: self.facts.clone() }
     }
 
-    fn check(&self) -> Check {
-        let name = Name::parse("it").unwrap();
-        Check { timeout: self.timeout, ..Check::new(name, Probe::Plugin(self.probe())) }
+    fn check(&self) -> CheckSpec {
+        let usual =
+            Check::new(Name::parse("it").unwrap(), Probe::Command(Command::Script(String::new())));
+        CheckSpec {
+            timeout: self.timeout,
+            probe: ProbeSpec::Plugin(self.probe()),
+            ..usual.to_spec()
+        }
     }
 
     async fn scan(&self) -> CheckRun {
-        run_check(&self.check(), &Environment::default(), &self.tools).await
+        run_spec(&self.check(), &Environment::default(), &self.tools, None).await.0
     }
 
     async fn phase(&self, phase: Phase) -> PhaseRun {
         let (check, probe) = (self.check(), self.probe());
         let cancel = CancellationToken::new();
         let environment = Environment::default();
-        run_phase(phase, (&check, &probe), &environment, &self.tools, self.timeout, &cancel).await
+        run_phase(
+            phase,
+            (&check, &probe),
+            &environment,
+            &self.tools,
+            self.timeout,
+            &cancel,
+            &Mask::default(),
+        )
+        .await
     }
 }
 

@@ -104,9 +104,6 @@ pub struct ParsedRequest {
     pub component: String,
 }
 
-#[deprecated = "use `ParsedRequest`"]
-pub type Told = ParsedRequest;
-
 pub fn name(app: &str, component: &str) -> String {
     format!("{app}/{component}")
 }

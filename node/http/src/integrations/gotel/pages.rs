@@ -22,10 +22,12 @@ use axum::{
     http::{HeaderMap, header},
     response::{Html, IntoResponse, Redirect, Response},
 };
-use protocol::types::internal::text_order::in_order;
 use protocol::{
     ledger::jobs::{FAILURE_DAYS, Job},
-    types::time::{Timestamp, format_span},
+    types::{
+        text_order::in_order,
+        time::{Timestamp, format_span},
+    },
 };
 use serde_json::{Value, json};
 use std::{cmp::Reverse, sync::Arc};

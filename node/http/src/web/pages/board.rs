@@ -8,9 +8,9 @@ use super::{
     widgets::{Mark, counted, percent},
 };
 use maud::{Markup, html};
-use node_api::internal::short_name;
 use node_api::views::{
-    check_history::outages, discovery::UnwatchedRow, find_peer, services::ServiceRow,
+    check_history::outages, discovery::UnwatchedRow, find_peer, service_names::short_name,
+    services::ServiceRow,
 };
 use protocol::{
     document::spec::ProbeSpec,

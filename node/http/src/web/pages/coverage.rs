@@ -6,7 +6,7 @@ use super::{
 };
 use crate::web::from_hosts::services_of;
 use maud::{Markup, html};
-use node_api::internal::CoverageRow;
+use node_api::views::coverage::CoverageRow;
 use protocol::types::id::{Name, PeerId};
 
 /// With a check, it only shows the services of that check.

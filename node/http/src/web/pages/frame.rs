@@ -10,7 +10,7 @@ use crate::{error::ApiError, web::resource::Resource};
 use axum::http::StatusCode;
 use maud::{DOCTYPE, Markup, html};
 use node_api::views::{PeerState, Role, full_status::PauseRow};
-use protocol::types::internal::text_order::in_order;
+use protocol::types::text_order::in_order;
 
 const SECTIONS: [(&str, &str); 6] = [
     ("", "Overview"),

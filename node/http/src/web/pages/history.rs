@@ -91,7 +91,7 @@ fn days(view: &View<'_>) -> Markup {
         let was_approved = incident
             .timeline
             .iter()
-            .any(|line| matches!(&line.fact, Fact::Approved(_, by) | Fact::ApprovedInBrowser(by) if by != protocol::ledger::internal::STANDING_APPROVER));
+            .any(|line| matches!(&line.fact, Fact::Approved(_, by) | Fact::ApprovedInBrowser(by) if by != protocol::ledger::standing_approvals::rules::STANDING_APPROVER));
         repaired += usize::from(is_repaired && !was_approved);
         approved += usize::from(is_repaired && was_approved);
         notified += usize::from(incident.has_notified());

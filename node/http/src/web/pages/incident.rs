@@ -11,14 +11,17 @@ use super::{
 };
 use crate::{error::ApiError, web::resource::not_found};
 use maud::{Markup, html};
-use node_api::{
-    internal::{service_of, short_name},
-    views::{IncidentRow, cause::CauseView},
+use node_api::views::{
+    IncidentRow,
+    cause::CauseView,
+    service_names::{service_of, short_name},
 };
 use protocol::{
     document::Step,
-    explain,
-    internal::{is_step_for_another_fault, plain_line},
+    explain::{
+        self,
+        account::{is_step_for_another_fault, plain_line},
+    },
     ledger::incident::{ApprovalRequest, Attempt, Fact, Incident, TimelineEntry},
     types::{
         id::IncidentId,
@@ -212,7 +215,7 @@ fn approval(
             summary { strong { "Approve" } " " span { "“" (step.name) "” for " (host) } }
             (form("approve", &[("incident", &id), ("step", &number), ("until", &until), ("change", change)], &effect,
                 &format!("Approve for {host}")))
-            @if protocol::internal::repair_claim(view.agent.context(), incident).is_some() {
+            @if protocol::agent::standing_approvals::repair_claim(view.agent.context(), incident).is_some() {
                 p.soft { "If you may sign documents, you can approve it for good: " code { (approve_command(&id, change)) " --always" } }
             }
             @if !step.is_undo() { (describe_step(step)) }

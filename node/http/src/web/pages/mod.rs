@@ -73,7 +73,9 @@ pub(super) fn render(
         ["checks", name] => (name, checks::page(&view, name)?),
         [""] => ("Overview", overview::page(&view)),
         ["services"] if service.is_empty() => ("Services", board::page(&view)),
-        ["services"] => (node_api::internal::short_name(&service), service::page(&view)?),
+        ["services"] => {
+            (node_api::views::service_names::short_name(&service), service::page(&view)?)
+        }
         ["hosts"] => ("Hosts", hosts::list(&view)),
         ["hosts", name] => (name, hosts::page(&view, name)?),
         ["runbooks"] => ("Runbooks", runbooks::list(&view)),

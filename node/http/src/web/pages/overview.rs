@@ -9,11 +9,10 @@ use super::{
     widgets::{Mark, counted, day_strip, legend, sentence},
 };
 use maud::{Markup, html};
-use node_api::{
-    internal::RiskRow,
-    views::{Health, PeerRow, PeerState},
+use node_api::views::{Health, PeerRow, PeerState, risks::RiskRow};
+use protocol::{
+    agent::leader::outages::leading_incident, explain::why_not::Reason, ledger::incident::Incident,
 };
-use protocol::{explain::why_not::Reason, internal::leading_incident, ledger::incident::Incident};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// In a larger mesh, healthy hosts are small squares without names.

@@ -2,7 +2,7 @@
 
 use super::widgets::{Mark, counted, phrase};
 use maud::{Markup, html};
-use node_api::internal::RiskRow;
+use node_api::views::risks::RiskRow;
 
 /// A phone has no room for more.
 const SHOWN_MAX: usize = 5;

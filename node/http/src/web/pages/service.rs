@@ -10,7 +10,10 @@ use super::{
 };
 use crate::{error::ApiError, web::from_hosts::chosen_service};
 use maud::{Markup, html};
-use node_api::internal::{LinkedService, ServiceAnswers, ServiceView, short_name};
+use node_api::views::{
+    service::{LinkedService, ServiceAnswers, ServiceView},
+    service_names::short_name,
+};
 use protocol::ledger::incident::Incident;
 
 const INCIDENTS_MAX: usize = 10;

@@ -5,7 +5,7 @@ use super::{
     history_charts::{Window, with_unit},
 };
 use maud::{Markup, html};
-use node_api::{internal::ServiceView, views::check_history::Scale};
+use node_api::views::{check_history::Scale, service::ServiceView};
 use protocol::history::{Excerpt, Period};
 
 pub(super) fn lanes(service: &ServiceView, period: Period, histories: &[Excerpt]) -> Markup {

@@ -10,8 +10,8 @@ use maud::{Markup, html};
 use node_api::views::StatusView;
 use protocol::{
     agent::Agent,
+    explain::account::watched_by,
     history::{Excerpt, Period},
-    internal::watched_by,
     ledger::Ledger,
     types::{
         id::{Name, PeerId},

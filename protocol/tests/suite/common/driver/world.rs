@@ -4,7 +4,6 @@ use super::{Driver, Effect, id, number, sign_report};
 use protocol::{
     agent::{DeliveryError, Input, Output, WorkOrder, voters::MemberChange},
     document::Probe,
-    internal::{Envelope, NewInput, NewOutput},
     record::{
         ProbeResult,
         attempt_report::{AttemptReport, EvidenceSummary},
@@ -13,34 +12,6 @@ use protocol::{
 };
 
 impl Driver {
-    pub(super) fn carry_out_new(&mut self, n: u64, output: NewOutput) {
-        let answer = match output {
-            NewOutput::Propose { proposal, entry } => {
-                let result = if self.leader == Some(n) {
-                    Ok(self.commit(entry))
-                } else {
-                    Err("not the leader".to_owned())
-                };
-                NewInput::Proposed { proposal, result }
-            }
-            NewOutput::Forward { forwarding, entry } => {
-                let allowed = protocol::ledger::record_limits::may_forward_any(id(n), &entry);
-                let result = match (self.leader, allowed) {
-                    (None, _) => Err("no leader".to_owned()),
-                    (Some(_), Err(refusal)) => Ok(Err(refusal)),
-                    (Some(_), Ok(())) => Ok(self.commit(entry).1),
-                };
-                NewInput::Forwarded { forwarding, result }
-            }
-            NewOutput::SaveLocalStarts(starts) if self.hosts[&n].disk => {
-                self.local_starts.insert(n, starts);
-                NewInput::LocalStartsSaved(Ok(()))
-            }
-            NewOutput::SaveLocalStarts(_) => NewInput::LocalStartsSaved(Err("no space".to_owned())),
-        };
-        self.post(n, Envelope::New(answer));
-    }
-
     pub(super) fn carry_out(&mut self, n: u64, output: Output) {
         let answer = match output {
             Output::RunCheck { check, .. } => {
@@ -59,11 +30,8 @@ impl Driver {
                         summary.map_or("as it is", |it| it).to_owned(),
                     )
                 };
-                if let Some(details) = host.details.get(check.name.as_str()).cloned() {
-                    let ran = NewInput::CheckRan { check: check.name, verdict, summary, details };
-                    return self.post(n, Envelope::New(ran));
-                }
-                Input::CheckRan { verdict, check: check.name, summary }
+                let details = host.details.get(check.name.as_str()).cloned().unwrap_or_default();
+                Input::CheckRan { verdict, check: check.name, summary, details }
             }
             Output::Publish(report) => {
                 let mut others = self.others(n);
@@ -87,9 +55,10 @@ impl Driver {
                 return;
             }
             Output::Probe { peer } => {
-                let running = self.queue.iter().filter(|(to, input)| {
-                    *to == n && matches!(input, Envelope::Released(Input::Probed { .. }))
-                });
+                let running = self
+                    .queue
+                    .iter()
+                    .filter(|(to, input)| *to == n && matches!(input, Input::Probed { .. }));
                 let is_late = running.count() >= self.probes_at_once;
                 Input::Probed {
                     peer,
@@ -102,13 +71,27 @@ impl Driver {
                 Input::WitnessAnswered { witness, peer, seen }
             }
             Output::Propose { proposal, entry } => {
-                let (proposal, entry) = (proposal.into(), entry.into());
-                return self.carry_out_new(n, NewOutput::Propose { proposal, entry });
+                let result = if self.leader == Some(n) {
+                    Ok(self.commit(entry))
+                } else {
+                    Err("not the leader".to_owned())
+                };
+                Input::Proposed { proposal, result }
             }
             Output::Forward { forwarding, entry } => {
-                let (forwarding, entry) = (forwarding.into(), entry.into());
-                return self.carry_out_new(n, NewOutput::Forward { forwarding, entry });
+                let allowed = protocol::ledger::record_limits::may_forward(id(n), &entry);
+                let result = match (self.leader, allowed) {
+                    (None, _) => Err("no leader".to_owned()),
+                    (Some(_), Err(refusal)) => Ok(Err(refusal)),
+                    (Some(_), Ok(())) => Ok(self.commit(entry).1),
+                };
+                Input::Forwarded { forwarding, result }
             }
+            Output::SaveLocalStarts(starts) if self.hosts[&n].disk => {
+                self.local_starts.insert(n, starts);
+                Input::LocalStartsSaved(Ok(()))
+            }
+            Output::SaveLocalStarts(_) => Input::LocalStartsSaved(Err("no space".to_owned())),
             Output::RecordStart { incident, attempt } => {
                 if !self.hosts[&n].disk {
                     return;

@@ -1,3 +1,0 @@
-//! Released paths of modules that belong to another crate.
-
-pub use protocol_gossip::pace as gossip_pace;

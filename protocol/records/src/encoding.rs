@@ -1,0 +1,134 @@
+//! The bytes of a [`Record`].
+//!
+//! The records and fields of format 7 and later are [escaped](protocol_types::escaped).
+
+use crate::Record;
+use protocol_types::{
+    escaped::{self, Escaped},
+    format::Format,
+    healing::RepairClaim,
+    numbered,
+    numbered::{Numbered, is_default},
+    refusal::Refusal,
+    shared_change::EditId,
+    since,
+};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de::VariantAccess};
+
+numbered! {
+    /// The fields that follow the other bytes of their record.
+    struct Extension {
+        1 => is_for_undo: bool, since since::RELEASES;
+        2 => edit: Option<EditId>, since since::SHARED_CHANGES;
+        3 => claim: Option<RepairClaim>, since since::HEALING;
+    }
+}
+
+/// A record without its extension.
+#[derive(Serialize, Deserialize)]
+struct Plain(#[serde(with = "Record")] Record);
+
+impl Record {
+    fn extension(&self) -> Extension {
+        let mut extension = Extension::default();
+        if let Self::Restarted { is_for_undo, .. } = self {
+            extension.is_for_undo = *is_for_undo;
+        } else if let Self::Held { edit, .. } = self {
+            extension.edit = *edit;
+        } else if let Self::Assigned { claim, .. } = self {
+            extension.claim.clone_from(claim);
+        }
+        extension
+    }
+
+    /// A field has no meaning for another record than its own.
+    fn extended(mut self, extension: Extension) -> Self {
+        if let Self::Restarted { is_for_undo, .. } = &mut self {
+            *is_for_undo = extension.is_for_undo;
+        } else if let Self::Held { edit, .. } = &mut self {
+            *edit = extension.edit;
+        } else if let Self::Assigned { claim, .. } = &mut self {
+            *claim = extension.claim;
+        }
+        self
+    }
+
+    /// Resets the fields that this format lacks.
+    #[must_use]
+    pub fn limited_to(self, format: Format) -> Self {
+        let extension = self.extension().limited_to(format);
+        self.extended(extension)
+    }
+
+    /// The first format that can hold this record. `None` if it is not escaped.
+    fn escaped_since(&self) -> Option<Format> {
+        let first = if let Self::StartedLocally(start) = self {
+            start.since()
+        } else if let Self::PackagesHeld(_) = self {
+            since::SHARED_CHANGES
+        } else if let Self::UpdateProgressed(_) = self {
+            since::LASTING_GUARDS
+        } else if let Self::Announced(_) = self {
+            since::RISKS
+        } else {
+            Some(self.extension()).filter(|it| !is_default(it))?.since()
+        };
+        Some(first.max(since::ESCAPES))
+    }
+
+    pub fn is_escaped(&self) -> bool {
+        self.escaped_since().is_some()
+    }
+
+    /// Refuses a record that some host of a mesh with this format could not read.
+    pub fn check_format(&self, format: Format) -> Result<(), Refusal> {
+        if self.escaped_since().is_some_and(|first| format < first) {
+            let why = format!("the mesh still uses format {format}: upgrade all hosts first");
+            return Err(Refusal::Forbidden { why });
+        }
+        Ok(())
+    }
+}
+
+impl Serialize for Record {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        if let Self::StartedLocally(start) = self {
+            escaped::write(1, start, to)
+        } else if let Self::PackagesHeld(bad) = self {
+            escaped::write(2, bad, to)
+        } else if let Self::UpdateProgressed(progress) = self {
+            escaped::write(3, progress, to)
+        } else if let Self::Announced(announcement) = self {
+            escaped::write(4, announcement, to)
+        } else if self.is_escaped() {
+            escaped::write(0, &(Plain(self.clone()), self.extension()), to)
+        } else {
+            Self::serialize(self, to)
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for Record {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        escaped::read(from)
+    }
+}
+
+impl Escaped for Record {
+    fn read_plain<'de, D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        Self::deserialize(from)
+    }
+
+    fn read_escaped<'de, V: VariantAccess<'de>>(number: u32, content: V) -> Result<Self, V::Error> {
+        match number {
+            0 => content
+                .newtype_variant()
+                .map(|(Plain(record), extension)| record.extended(extension)),
+            1 => content.newtype_variant().map(Self::StartedLocally),
+            2 => content.newtype_variant().map(Self::PackagesHeld),
+            3 => content.newtype_variant().map(Self::UpdateProgressed),
+            4 => content.newtype_variant().map(Self::Announced),
+            _ => Err(escaped::unknown(number)),
+        }
+    }
+}

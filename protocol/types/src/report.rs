@@ -1,0 +1,156 @@
+//! The fields that a health report has got since release 0.2.0.
+//!
+//! They travel in one reserved entry of [`Report::facts`]. So the signature covers them, and gossip,
+//! uplinks and relays pass them on unchanged. The receiver takes the entry out before anything
+//! reads the facts.
+
+use super::{
+    healing::{EarlierOutages, LeftDown},
+    risk::Risk,
+    service_status::ServiceStatus,
+    shared_change::{EditId, Packages},
+    since,
+};
+use crate::{
+    codec::{self, CodecError},
+    health_report::Report,
+    id::Name,
+    numbered,
+};
+use data_encoding::BASE64_NOPAD;
+use serde::{Deserialize, Serialize};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+const FACT: &str = "#";
+
+numbered! {
+    /// Further fields of a [`CheckState`](crate::health_report::CheckState).
+    pub struct CheckDetails {
+        /// The verdict is `unknown`, because the service is not ready yet.
+        1 => is_starting: bool, since since::CHECK_DETAILS;
+        /// The verdict is `pass` only because an alert was neither repeated nor ended.
+        2 => has_expired_alert: bool, since since::CHECK_DETAILS;
+        3 => status: Option<ServiceStatus>, since since::SERVICES;
+        /// The unit or container that the check is about. For a site, it is its web server.
+        4 => service: String, since since::SERVICES;
+        /// The start by a step has failed, and no one else has touched the service since.
+        5 => has_failed_start: bool, since since::SERVICES;
+        /// The host has found a change that `hearten repair undo` could take back.
+        6 => can_undo: bool, since since::CHANGES;
+        7 => shared_cause: Option<SharedCause>, since since::CHANGES;
+        /// The ports on which the service has listened while it worked.
+        8 => ports: BTreeSet<u16>, since since::CHANGES;
+        /// The server that the service has probably lost.
+        9 => server: Option<Server>, since since::CHANGES;
+        /// The servers that the service uses, also while it works.
+        10 => used_servers: BTreeSet<Server>, since since::CHANGES;
+        /// The verdict is `pass`, but nothing serves: it was removed, has ended, or was not asked.
+        11 => is_absent: bool, since since::SERVING;
+        /// The service listens, but connections to its address don't reach it.
+        12 => is_blocked: bool, since since::SERVING;
+        /// The host still looks for the cause, so `can_undo` may become true.
+        13 => is_searching: bool, since since::SERVING;
+        /// Its processes are well, but its visitors get errors. It may only pass those on.
+        14 => fails_visitors: bool, since since::WORK;
+        /// Requests wait in its queue, or get no answer in time.
+        15 => hangs: bool, since since::RELEASES;
+        /// It was in a crash loop, and its manager no longer restarts it.
+        16 => is_given_up: bool, since since::RELEASES;
+        /// Its starts fail because of a change that is still there.
+        17 => is_broken_by_change: bool, since since::RELEASES;
+        /// The change that has broken it.
+        18 => edit: Option<EditId>, since since::SHARED_CHANGES;
+        /// The new versions that have broken it.
+        19 => packages: Packages, since since::SHARED_CHANGES;
+        /// The site fails, but still shows its first page.
+        20 => has_page: bool, since since::DAILY_USE;
+        /// A check that passes again keeps this while others of its outage fail.
+        21 => outage: Option<OutagePart>, since since::OUTAGES;
+        /// The service whose restart could end these errors. For a site, that is its backend.
+        22 => restart_of: String, since since::HEALING;
+        /// The undo only restores the text of settings, so a standing approval can cover it.
+        23 => is_plain_edit: bool, since since::HEALING;
+        24 => left_down: Option<LeftDown>, since since::HEALING;
+        25 => earlier: Option<EarlierOutages>, since since::HEALING;
+        /// How often its manager has restarted it after a crash lately.
+        26 => crashes: u32, since since::HEALING;
+        /// The pid, lock or socket file from before the boot over which its start stumbles.
+        27 => leftover: String, since since::HEALING;
+        /// The service has no container any more, so no step could start it.
+        28 => lacks_container: bool, since since::HEALING;
+        /// The project of Compose to which its container belongs.
+        29 => project: String, since since::SERVICE_PAGES;
+        /// It is a unit of a package, and serves no clients of its own over the network.
+        30 => is_system: bool, since since::SERVICE_PAGES;
+    }
+}
+
+/// The fact of a report that names the processor for which its agent was built.
+pub const ARCHITECTURE: &str = "architecture";
+
+/// The place of a check in an outage. Sent in health reports.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OutagePart {
+    /// Each host counts its own outages.
+    pub number: u64,
+    /// The host still looks at a backend, whose repair may end this failure.
+    pub awaits_backend: bool,
+}
+
+/// A service on another host. Sent in health reports.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Server {
+    /// A name or an address.
+    pub host: String,
+    /// `None` if only the host is known.
+    pub port: Option<u16>,
+}
+
+/// What several checks of one host can fail for. Sent in health reports: add variants only at the end.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SharedCause {
+    /// With its mount point.
+    Disk(String),
+    Service(String),
+}
+
+numbered! {
+    /// Further fields of a [`Report`].
+    pub struct ReportDetails {
+        /// Checks with default details are left out.
+        1 => checks: BTreeMap<Name, CheckDetails>, since since::CHECK_DETAILS;
+        /// The latest manual pause of the host also holds the messages about its services.
+        2 => is_quiet: bool, since since::DAILY_USE;
+        /// `None` until the host has looked. It only does so if it watches a service.
+        3 => risks: Option<Vec<Risk>>, since since::RISKS;
+    }
+}
+
+impl CheckDetails {
+    pub fn is_stopped(&self) -> bool {
+        self.status == Some(ServiceStatus::Stopped)
+    }
+
+    pub fn is_left_to_others(&self) -> bool {
+        self.status.is_some_and(ServiceStatus::is_left_to_others)
+    }
+}
+
+impl ReportDetails {
+    pub fn put_into(&self, report: &mut Report) {
+        report.facts.insert(FACT.to_owned(), BASE64_NOPAD.encode(&codec::encode(self)));
+    }
+
+    /// Returns `None` for a report without details.
+    pub fn take_from(report: &mut Arc<Report>) -> Result<Option<Self>, CodecError> {
+        let Some(text) = report.facts.get(FACT) else { return Ok(None) };
+        let bytes = BASE64_NOPAD
+            .decode(text.as_bytes())
+            .map_err(|error| CodecError::Malformed { reason: error.to_string() })?;
+        Arc::make_mut(report).facts.remove(FACT);
+        codec::decode(&bytes).map(Some)
+    }
+}
