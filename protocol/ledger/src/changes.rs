@@ -149,13 +149,6 @@ impl Changes {
         self.head_at(u64::MAX)
     }
 
-    /// A chain with the same head, and with no kind of change that an older release lacks.
-    pub(crate) fn only_head(&self) -> Self {
-        let mut last = self.links.back().map(|link| Link::clone(link));
-        last.iter_mut().for_each(|link| link.entry.kind = ChangeKind::Apply);
-        Self { links: last.map(Arc::new).into_iter().collect(), bytes: 0 }
-    }
-
     /// The chain as it was at this index of the Raft log. It is empty if that is too long ago.
     pub fn head_at(&self, index: u64) -> Head {
         self.links

@@ -1,45 +1,16 @@
-//! Lets the `hearten backup` of an older release save a ledger that it can't read.
+//! Opens the backups in which a command of an older release has saved a ledger that it couldn't read.
 //!
-//! `hearten upgrade` leaves that command installed. It decodes the ledger, and encodes it again. So it gets a *cover*: a
-//! ledger that every release since format 4 can read, with the real one as a text in it.
+//! Agents up to release 0.5.0 gave such a command a *cover*: a ledger with the fields of format 4, and the real one as a
+//! text in it.
 
-use crate::{
-    Freeze, Ledger,
-    documents::{DocumentStore, Revision},
-};
+use crate::{Freeze, Ledger};
 use data_encoding::BASE64_NOPAD;
-use protocol_types::{codec, format::Format, since};
+use protocol_types::{codec, format::Format};
 
-/// No release has this format, so an older one refuses to restore a cover.
+/// No mesh has this format.
 pub const FORMAT_OF_COVER: Format = Format(3);
 
 impl Ledger {
-    /// Encodes it for a command of any release. A `Ledger` of this release decodes as the real one.
-    pub fn encode_for_any_release(&self) -> Vec<u8> {
-        let bytes = codec::encode(self);
-        if self.format < since::ESCAPES {
-            return bytes;
-        }
-        // Those commands also read these parts, to copy the audit log and to describe the backup.
-        let mut documents = DocumentStore::default();
-        documents.revisions.extend(
-            self.documents
-                .revisions
-                .last()
-                .map(|last| Revision { changes: Vec::new(), ..last.clone() }),
-        );
-        codec::encode(&Self {
-            format: FORMAT_OF_COVER,
-            last_at: self.last_at,
-            mesh: self.mesh.clone(),
-            roster: self.roster.clone(),
-            changes: self.changes.only_head(),
-            documents,
-            frozen: Some(Freeze { since: self.last_at, reason: BASE64_NOPAD.encode(&bytes) }),
-            ..Self::default()
-        })
-    }
-
     /// The real ledger, if this is a cover.
     pub(crate) fn uncovered(self) -> Result<Self, String> {
         let Some(Freeze { reason, .. }) =
@@ -52,5 +23,28 @@ impl Ledger {
             return Err("a cover has another one in it".to_owned());
         }
         codec::decode(&bytes).map_err(|error| error.to_string())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use protocol_types::time::Timestamp;
+
+    fn covered(bytes: &[u8]) -> Vec<u8> {
+        let freeze = Freeze { since: Timestamp::default(), reason: BASE64_NOPAD.encode(bytes) };
+        codec::encode(&Ledger {
+            format: FORMAT_OF_COVER,
+            frozen: Some(freeze),
+            ..Ledger::default()
+        })
+    }
+
+    #[test]
+    fn cover_opens_as_the_ledger_in_it() {
+        let week_began_at = Some(Timestamp::from_millis(7));
+        let real = codec::encode(&Ledger { format: Format(9), week_began_at, ..Ledger::default() });
+        assert_eq!(codec::encode(&codec::decode::<Ledger>(&covered(&real)).unwrap()), real);
+        assert!(codec::decode::<Ledger>(&covered(&covered(&real))).is_err());
     }
 }

@@ -1,9 +1,9 @@
 //! Records and state of format 7 and later wait for their format, and leave the bytes of format 6 as they are.
 
-use crate::common::{Mesh, driver::Driver, id, info_in, newest_info};
+use crate::common::{Mesh, id, info_in, newest_info};
 use protocol::{
     codec,
-    ledger::{Ledger, cover::FORMAT_OF_COVER, record_limits::may_forward},
+    ledger::{Ledger, record_limits::may_forward},
     record::{Entry, Record, local_start::LocalStart},
     types::{format::Format, id::IncidentId, time::Timestamp},
 };
@@ -79,21 +79,4 @@ fn snapshot_of_format_7_is_that_of_format_6_and_the_new_state() {
     assert!(codec::decode::<Ledger>(&bytes).is_err());
     bytes.push(0);
     assert_eq!(codec::encode(&codec::decode::<Ledger>(&bytes).unwrap()), bytes);
-}
-
-#[test]
-fn cover_has_only_the_fields_of_format_4_and_gives_back_the_whole_ledger() {
-    let ledger =
-        Driver::newest(3, "[[check]]\nname = 'a'\ntcp = 'a:1'\nproxy = 'http://a:1'").ledger;
-    let mut bytes = ledger.encode_for_any_release();
-    assert_eq!(codec::decode::<Ledger>(&bytes).unwrap(), ledger);
-    assert!(bytes.starts_with(&codec::encode(&FORMAT_OF_COVER)));
-    // With this number, it is read as the releases read it.
-    bytes[1] = 4;
-    let cover: Ledger = codec::decode(&bytes).unwrap();
-    let shown = |one: &Ledger| {
-        (one.changes().head(), one.documents().revision(), one.roster().members().count())
-    };
-    assert_eq!(shown(&cover), shown(&ledger));
-    assert_eq!(cover.documents().check_specs().count(), 0);
 }

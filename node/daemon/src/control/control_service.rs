@@ -127,7 +127,7 @@ pub(crate) fn carry_out(
             Request::VerifyAudit => audit::verification::verify(&daemon.audit_log()).await,
             Request::RepairAudit => audit::repair::repair(&daemon.audit_log()).await,
             Request::Ledger => {
-                let ledger = daemon.agent().ledger().encode_for_any_release();
+                let ledger = protocol::codec::encode(daemon.agent().ledger());
                 Ok(json!(data_encoding::BASE64.encode(&ledger)))
             }
             Request::RecoverySurvey => {
