@@ -26,7 +26,7 @@ jobs:
       CARGO_INCREMENTAL: 0
     # The hosts of the fleet are views of this system, so it must be Debian 12. They need namespaces, mounts and cgroups.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init
       # The container's root is an overlay, and Linux refuses that as the upper layer of another one.
       volumes:
@@ -37,6 +37,9 @@ jobs:
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
+      - uses: actions/setup-node@v6
+        with:
+          node-version-file: tests/browser/package.json
       - uses: actions/cache@v5
         with:
           # An archive would lose the attributes of the layers of Debian 13.

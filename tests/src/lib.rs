@@ -103,6 +103,6 @@ pub fn binary(name: &str) -> PathBuf {
 
 fn build_folder() -> PathBuf {
     let own = std::env::current_exe().expect("a test knows its own path");
-    // target/PROFILE/deps/suite-0123
-    own.ancestors().nth(2).expect("a test is built below target").to_owned()
+    // target/PROFILE/build/tests/0123/out/suite-0123
+    own.ancestors().nth(5).expect("a test is built below target").to_owned()
 }

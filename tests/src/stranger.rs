@@ -16,7 +16,6 @@ use rustls::{
         AlwaysResolvesClientRawPublicKeys,
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
     },
-    crypto::ring,
 };
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use std::{net::SocketAddr, path::Path, sync::Arc, time::Duration};
@@ -50,11 +49,12 @@ pub fn self_made(data: &Path) -> Result<Papers> {
 /// Returns a client configuration that trusts any server.
 pub fn config(papers: &Papers, protocol: &str) -> Result<quinn::ClientConfig> {
     let own = AlwaysResolvesClientRawPublicKeys::new(papers.key.for_tls()?);
-    let mut tls = rustls::ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
-        .with_protocol_versions(&[&rustls::version::TLS13])?
-        .dangerous()
-        .with_custom_certificate_verifier(Arc::new(Anybody))
-        .with_client_cert_resolver(Arc::new(own));
+    let mut tls =
+        rustls::ClientConfig::builder_with_provider(Arc::new(node_net::crypto_provider()))
+            .with_protocol_versions(&[&rustls::version::TLS13])?
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(Anybody))
+            .with_client_cert_resolver(Arc::new(own));
     tls.alpn_protocols = vec![[protocol.as_bytes(), &papers.mesh].concat()];
     Ok(quinn::ClientConfig::new(Arc::new(QuicClientConfig::try_from(tls)?)))
 }

@@ -50,7 +50,7 @@ async fn writes_until_it_is_killed() {
     }
     until("it leads", || consensus.status().borrow().is_leader).await;
     let mut out = std::io::stdout();
-    for number in 0_u64.. {
+    for number in 0..=u64::MAX {
         let written =
             format!("{number} {}", "x".repeat(usize::try_from(number % 50).unwrap() * 300));
         let (position, _) = consensus.propose(record(&written)).await.unwrap();

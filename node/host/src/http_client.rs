@@ -49,7 +49,7 @@ impl HttpClient {
     /// fails with an unknown issuer.
     pub fn new() -> Result<Self, HttpError> {
         // An error means that the provider is already installed. This program uses only one.
-        if rustls::crypto::ring::default_provider().install_default().is_err() {
+        if node_net::crypto_provider().install_default().is_err() {
             tracing::trace!("the TLS provider was already installed");
         }
         match Self::builder().build() {
@@ -76,7 +76,7 @@ impl HttpClient {
     }
 
     fn with_roots(roots: rustls::RootCertStore) -> Result<Self, HttpError> {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(node_net::crypto_provider());
         let config = rustls::ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()?
             .with_root_certificates(roots)

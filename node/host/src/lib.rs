@@ -22,6 +22,7 @@
 pub mod attempt_journal;
 pub mod changes;
 pub mod checks;
+pub mod checksum;
 mod connection;
 /// The containers of Docker and Podman.
 pub mod containers {

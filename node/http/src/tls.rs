@@ -35,7 +35,7 @@ impl Files {
         }
         let key = read_pem(&self.key).and_then(|pem| PrivateKeyDer::from_pem_slice(&pem));
         let key = key.map_err(|error| problem(&self.key, "http_key", &error))?;
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(node_net::crypto_provider());
         let config = ServerConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, key));

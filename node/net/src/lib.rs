@@ -74,3 +74,4 @@ pub use own_addresses::own_addresses;
 pub use probe::Probed;
 pub use stream_kind::StreamKind;
 pub use time_limit::run_within;
+pub use tls::crypto_provider;

@@ -34,6 +34,15 @@ use rustls::{
 use rustls_pki_types::{CertificateDer, ServerName, SubjectPublicKeyInfoDer, UnixTime};
 use std::sync::Arc;
 
+/// The cryptography of all TLS connections, also outside the mesh.
+#[expect(
+    deprecated,
+    reason = "ring has no post-quantum key exchange, but QUIC, mail and certificates all use it"
+)]
+pub fn crypto_provider() -> CryptoProvider {
+    rustls::crypto::ring::default_provider()
+}
+
 pub(crate) const MEMBER: &[u8] = b"hearten/1 ";
 pub(crate) const PROBE: &[u8] = b"hearten-probe/1 ";
 pub(crate) const JOIN: &[u8] = b"hearten-join/1 ";
@@ -57,7 +66,7 @@ pub(crate) struct TlsIdentity {
 
 impl TlsIdentity {
     pub(crate) fn new(key: &PeerKey, mesh: [u8; 32]) -> Result<Self, NetError> {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(crypto_provider());
         Ok(Self { key: key.for_tls().map_err(failed)?, mesh, provider })
     }
 

@@ -8,7 +8,7 @@ use ed25519_dalek::{SigningKey, pkcs8::DecodePrivateKey};
 use node_disk::durable_file;
 use node_net::identity::ssh_agent;
 use protocol::document::signatures::{OperatorSignature, sign_bytes};
-use ssh_key::{LineEnding, PrivateKey, PublicKey, private::Ed25519Keypair, rand_core::OsRng};
+use ssh_key::{LineEnding, PrivateKey, PublicKey, private::Ed25519Keypair};
 use std::{
     io::IsTerminal,
     path::{Path, PathBuf},
@@ -104,7 +104,7 @@ impl OperatorKey {
         let seed = Zeroizing::new(rand::random());
         let key = PrivateKey::from(Ed25519Keypair::from_seed(&seed));
         let key = match passphrase {
-            Some(passphrase) => key.encrypt(&mut OsRng, passphrase),
+            Some(passphrase) => key.encrypt(&mut rand::rngs::SysRng, passphrase),
             None => Ok(key),
         };
         let text = key.and_then(|key| key.to_openssh(LineEnding::LF));

@@ -114,8 +114,7 @@ pub fn server_in(line: &str) -> Option<Server> {
     });
     let found = SERVER.captures_iter(line).last().filter(|_| line.contains("onnect"))?;
     let is_own = found[1].starts_with("127.") || found[1] == *"localhost";
-    Some(Server { host: found[1].to_owned(), port: Some(found[2].parse().ok()?) })
-        .filter(|_| !is_own)
+    (!is_own).then_some(Server { host: found[1].to_owned(), port: Some(found[2].parse().ok()?) })
 }
 
 #[cfg(test)]

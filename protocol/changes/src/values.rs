@@ -154,7 +154,7 @@ fn percent_decoded(text: &str) -> String {
         let code = part.split_at_checked(2);
         match code.and_then(|(code, rest)| Some((u8::from_str_radix(code, 16).ok()?, rest))) {
             Some((byte, rest)) => bytes.extend([byte].into_iter().chain(rest.bytes())),
-            None => bytes.extend([b'%'].into_iter().chain(part.bytes())),
+            None => bytes.extend("%".bytes().chain(part.bytes())),
         }
     }
     String::from_utf8_lossy(&bytes).into_owned()
@@ -355,7 +355,7 @@ impl Values {
         let words = text.split_whitespace().filter(|word| parts.is_some() || !is_place(word));
         let pieces =
             words.flat_map(|word| word.split([':', '/', '@', '?', '&', '=', ',', ';', '"', '\'']));
-        let whole = Some(value).filter(|_| parts.is_none() && !value.contains(' '));
+        let whole = (parts.is_none() && !value.contains(' ')).then_some(value);
         for piece in pieces.chain(whole) {
             let has_letter = piece.contains(char::is_alphanumeric) && !piece.starts_with("--");
             if piece.len() >= VALUE_BYTES_MIN && has_letter && !is_plain(piece) {

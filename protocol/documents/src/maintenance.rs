@@ -77,7 +77,7 @@ impl Schedule {
                 if !(begin <= wall && wall < end) {
                     return None;
                 }
-                let until = end.to_zoned(zone).ok()?.timestamp().as_millisecond();
+                let until = end.to_zoned_datetime(zone).ok()?.timestamp().as_millisecond();
                 // If the clock skips an hour, the computed end can lie in the past.
                 Some(Timestamp::from_millis(u64::try_from(until).ok()?.max(at.millis() + 1)))
             }

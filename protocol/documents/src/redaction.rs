@@ -38,7 +38,7 @@ impl Redaction {
                 .map_err(|error| format!("the pattern {pattern:?} is invalid: {error}"))
         };
         let seams =
-            Some(regex(r"\n\[… \d+ bytes left out …\]\n")?).filter(|_| !patterns.is_empty());
+            (!patterns.is_empty()).then(|| regex(r"\n\[… \d+ bytes left out …\]\n")).transpose()?;
         let patterns =
             [PRIVATE_KEY, JOIN_TOKEN].into_iter().chain(patterns.iter().map(String::as_str));
         let patterns = patterns.map(regex).collect::<Result<_, _>>()?;

@@ -3,14 +3,14 @@
 //! The log has finished sentences with exact times, which no release can change. So this works on the text.
 
 use crate::{schedule::recurring::read_zone, time::Timestamp};
-use jiff::{Zoned, tz::TimeZone};
+use jiff::{ZonedDateTime, tz::TimeZone};
 
 /// Our sentences have a time after one of these. A quoted line of a log keeps its own.
 const BEFORE_A_TIME: [&str; 7] = ["since", "until", "by", "at", "before", "after", "from"];
 
-fn in_zone(at: Timestamp, zone: &TimeZone) -> Option<Zoned> {
+fn in_zone(at: Timestamp, zone: &TimeZone) -> Option<ZonedDateTime> {
     let moment = jiff::Timestamp::from_millisecond(at.millis().try_into().ok()?).ok()?;
-    Some(moment.to_zoned(zone.clone()))
+    Some(moment.to_zoned_datetime(zone.clone()))
 }
 
 /// Such as `03:15 CET`, or `03:15 CET on Jan 3` for another day. An unknown zone counts as UTC.

@@ -11,7 +11,7 @@
 use crate::format::Format;
 pub use serde;
 
-/// A struct from [`numbered!`](crate::numbered).
+/// A struct from [`numbered!`](crate::numbered!).
 pub trait Numbered {
     /// Resets the fields that this format lacks. It does not look into the other fields.
     #[must_use]

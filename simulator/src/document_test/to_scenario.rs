@@ -178,7 +178,7 @@ fn facts(order: &[&Name], test: &Test, suite: &Suite) -> Option<Source> {
     let hosts: Vec<toml::Value> = hosts.collect();
     let text = toml::to_string(&toml::Table::from_iter([("host".to_owned(), hosts.into())]));
     let text = text.unwrap_or_else(|_| unreachable!("tables of strings are valid"));
-    Some(Source { file: test.file.to_string(), text }).filter(|_| !names.is_empty())
+    (!names.is_empty()).then(|| Source { file: test.file.to_string(), text })
 }
 
 /// Sorts the hosts so that the first one never fails in this test. The first host founds the mesh,

@@ -77,7 +77,7 @@ struct Options {
 fn main() -> Result<ExitCode> {
     let mut arguments = std::env::args().skip(1).peekable();
     let mut benched = false;
-    let mut options = Options { runs: 20, out: default_out()?, names: Vec::new() };
+    let mut options = Options { runs: 20, out: default_out(), names: Vec::new() };
     if let Ok(runs) = std::env::var("HEARTEN_BENCH_RUNS") {
         options.runs = runs.parse().context("HEARTEN_BENCH_RUNS is a number")?;
     }
@@ -144,10 +144,9 @@ fn run(name: &str, options: &Options, mut figures: Figures) -> Result<()> {
     done
 }
 
-/// Returns `bench` in cargo's target directory. This program is in `release/deps` there.
-fn default_out() -> Result<PathBuf> {
-    let program = std::env::current_exe()?;
-    Ok(program.ancestors().nth(3).context("cargo put this somewhere else")?.join("bench"))
+/// Returns `bench` in cargo's target directory.
+fn default_out() -> PathBuf {
+    PathBuf::from(env!("CARGO_TARGET_TMPDIR")).with_file_name("bench")
 }
 
 /// Waits until all hosts are up and no incident is open.

@@ -109,7 +109,7 @@ fn main() -> Result<ExitCode> {
         times: 100,
         parts: vec![3, 4],
         seconds: 5.0,
-        out: default_out()?,
+        out: default_out(),
         names: Vec::new(),
     };
     while let Some(argument) = arguments.next() {
@@ -199,12 +199,9 @@ fn list<T: FromStr<Err: std::error::Error + Send + Sync + 'static>>(text: &str) 
     text.split(',').map(|one| one.parse().with_context(|| format!("{one:?} in a list"))).collect()
 }
 
-/// Returns `bench/silence.jsonl` in cargo's target directory. This program is in `release/deps`
-/// there.
-fn default_out() -> Result<PathBuf> {
-    let program = std::env::current_exe()?;
-    let target = program.ancestors().nth(3).context("cargo put this somewhere else")?;
-    Ok(target.join("bench/silence.jsonl"))
+/// Returns `bench/silence.jsonl` in cargo's target directory.
+fn default_out() -> PathBuf {
+    PathBuf::from(env!("CARGO_TARGET_TMPDIR")).with_file_name("bench/silence.jsonl")
 }
 
 /// Nanoseconds since 1970.

@@ -226,10 +226,8 @@ pub(super) fn numbers(bytes: &[u8]) -> bool {
         side: Side::Both,
     };
     let mut at = Timestamp::from_millis(1_767_226_200_000);
-    for one in bytes.chunks_exact(10).take(2_000) {
-        let (seconds, value) = one.split_at(2);
-        let seconds = u16::from_be_bytes(seconds.try_into().expect("two bytes"));
-        let value = f64::from_bits(u64::from_be_bytes(value.try_into().expect("eight bytes")));
+    for &[high, low, value @ ..] in bytes.as_chunks::<10>().0.iter().take(2_000) {
+        let (seconds, value) = (u16::from_be_bytes([high, low]), f64::from_be_bytes(value));
         at = at.plus(Duration::from_secs(seconds.into()));
         if let Some(expected) = metric.observe(at, value, &question) {
             assert!(expected.low.is_finite() && expected.high.is_finite());

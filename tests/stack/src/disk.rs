@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use consensus::Disk;
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use std::{
     fs,
     io::{self, ErrorKind},

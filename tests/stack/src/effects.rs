@@ -14,7 +14,7 @@ use protocol::{
         verdict::Verdict,
     },
 };
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use sha2::{Digest, Sha256};
 use std::{
     collections::BTreeMap,

@@ -19,7 +19,7 @@ use protocol::{
         verdict::Verdict,
     },
 };
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use simulator::invariants::{Broken, Observed};
 use std::{
     collections::BTreeMap,

@@ -1,7 +1,7 @@
 //! Random failures, drawn from the seed. Each run uses different kinds.
 
 use crate::{disk::Health, socket::NetworkConditions};
-use rand::{Rng, rngs::StdRng, seq::IndexedRandom};
+use rand::{RngExt, rngs::StdRng, seq::IndexedRandom};
 use std::time::Duration;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

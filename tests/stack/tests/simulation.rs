@@ -1,5 +1,4 @@
 //! Runs the full-stack simulation, with one process for each run.
-#![expect(clippy::unwrap_used, reason = "a test may fail by panicking")]
 
 use serde_json::Value;
 use std::process::Command;

@@ -122,7 +122,7 @@ pub(crate) async fn run(mesh: Arc<KnownMesh>, number: u16) -> Result<()> {
 
 async fn follow(uplink: Arc<Uplink>) {
     let mut failures = 0;
-    for tried in 0.. {
+    for tried in 0..=usize::MAX {
         let voters = preferred_voters(uplink.agent.lock().context());
         let voter = uplink.voter().unwrap_or(voters[tried % voters.len()]);
         failures += 1;

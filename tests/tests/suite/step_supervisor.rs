@@ -1,8 +1,6 @@
 //! A repair survives a restart of its agent, but always ends on time. The mesh relies on this when it
 //! lets another host act.
 
-#![expect(clippy::unwrap_used, reason = "a test stops at what it does not expect")]
-
 use std::{fs, path::Path, time::Duration};
 use tests::{Mesh, until};
 

@@ -27,7 +27,7 @@ pub(crate) async fn run(log: Arc<AuditLog>) {
         }
     };
     let rounds = async {
-        for round in 0_u64.. {
+        for round in 0..=u64::MAX {
             sleep(EVERY).await;
             let is_full = round.is_multiple_of(MEMBER_ROUNDS);
             if let Err(error) = run_round(&log, is_full).await {

@@ -61,7 +61,7 @@ pub(crate) fn contacts(ledger: &Ledger, trust: &TrustChain, known: &Contacts) ->
 /// Asks the other voters in turn for the trust document, because the voter that this host follows
 /// could hide its own demotion. Never returns.
 pub(crate) async fn compare_regularly(search: &Arc<VoterSearch>, followed: PeerId) {
-    for turn in 0.. {
+    for turn in 0..=usize::MAX {
         tokio::time::sleep(COMPARE_EVERY).await;
         let voters = search.trust.chain().voters();
         let others = voters.keys().filter(|peer| ![followed, search.me].contains(peer));

@@ -125,7 +125,7 @@ impl Connection {
 }
 
 fn tls_config(tls: &Tls) -> Result<ClientConfig, Fault> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(node_net::crypto_provider());
     let builder = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .map_err(Fault::other)?;

@@ -18,7 +18,7 @@ pub(crate) async fn next_for_sign_in(urls: Vec<String>) -> Option<String> {
 
 async fn first_within(urls: Vec<String>, within: Duration) -> Option<String> {
     // An error means that the provider is installed already.
-    drop(rustls::crypto::ring::default_provider().install_default());
+    drop(node_net::crypto_provider().install_default());
     // The request has no secret, and most of these certificates are self-signed.
     let client =
         reqwest::Client::builder().no_proxy().http1_only().tls_danger_accept_invalid_certs(true);

@@ -62,7 +62,7 @@ fn missing(watcher: &EpochWatcher) -> Vec<PeerId> {
     let agent = watcher.agent.lock();
     let members = agent.ledger().roster().members().map(|(_, member)| member.info());
     let missing = members.filter(|info| info.raft_id == RaftId::default() && info.id != watcher.me);
-    missing.map(|info| info.id).choose_multiple(&mut rand::rng(), MISSING_ASKED_MAX)
+    missing.map(|info| info.id).sample(&mut rand::rng(), MISSING_ASKED_MAX)
 }
 
 /// Asks the hosts that may be in another epoch, and acts on their answers.

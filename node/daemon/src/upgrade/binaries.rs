@@ -10,7 +10,6 @@ use anyhow::{Context, Result, ensure};
 use data_encoding::HEXLOWER;
 use node_disk::durable_file;
 use node_setup::release::Release;
-use sha2::{Digest, Sha256};
 use std::{
     fs::{self, File, Permissions},
     io,
@@ -110,9 +109,8 @@ impl Binaries {
 
 /// The SHA-256 and the size of a file.
 pub fn digest(path: &Path) -> Result<([u8; 32], u64)> {
-    let mut hash = Sha256::new();
-    let bytes = File::open(path).and_then(|mut file| io::copy(&mut file, &mut hash));
-    Ok((hash.finalize().into(), bytes.with_context(|| path.display().to_string())?))
+    let digest = File::open(path).and_then(node_host::checksum::sha256);
+    digest.with_context(|| path.display().to_string())
 }
 
 /// Asks a binary for its release. This also shows that it can run on this host.
@@ -139,6 +137,7 @@ pub async fn release_of(path: &Path) -> Result<Release> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use sha2::{Digest, Sha256};
 
     #[test]
     fn only_intact_binaries_are_stored_and_run() {

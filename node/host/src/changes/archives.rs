@@ -7,7 +7,7 @@ use super::{
     file_kinds::{SETTING_BYTES_MAX, has_other_secret, is_key_file, is_left_out},
     identity,
 };
-use sha2::{Digest, Sha256};
+use crate::checksum::sha256;
 use std::{
     collections::BTreeMap,
     io::{self, BufReader, Read},
@@ -39,11 +39,9 @@ pub(super) fn compare(
 pub(super) fn digests(command: &[&str]) -> io::Result<BTreeMap<String, Vec<u8>>> {
     let mut all = BTreeMap::new();
     each_entry(command, |path, entry| {
-        let mut hasher = Sha256::new_with_prefix(entry.link_name_bytes().unwrap_or_default());
-        io::copy(entry, &mut hasher)?;
-        all.extend(
-            (!entry.header().entry_type().is_dir()).then(|| (path, hasher.finalize().to_vec())),
-        );
+        let link = entry.link_name_bytes().unwrap_or_default().into_owned();
+        let (digest, _) = sha256(link.chain(&mut *entry))?;
+        all.extend((!entry.header().entry_type().is_dir()).then(|| (path, digest.to_vec())));
         Ok(())
     })?;
     Ok(all)

@@ -18,7 +18,7 @@ const LOOKS_IN_A_DAY: u64 = 288;
 /// Keeps the installed versions of the packages of services, while their archives still have them. It never returns.
 pub async fn keep_packages(changes: &Changes) {
     let (folder, mut seen) = (changes.store.folder_of_packages(), None);
-    for look in 0_u64.. {
+    for look in 0..=u64::MAX {
         let kept = watch_disk(&folder).await;
         let mut services = changes.services().await;
         services.retain(|_, it| !it.is_container);

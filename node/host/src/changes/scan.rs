@@ -12,7 +12,6 @@ use crate::services::configuration::changed_at;
 use data_encoding::HEXLOWER;
 use protocol::types::time::Timestamp;
 use protocol_changes::{History, Kind, Root, Scope, Sighting, State, Subject};
-use sha2::{Digest, Sha256};
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     fs::{self, Metadata},
@@ -390,9 +389,8 @@ pub(super) fn read(path: &Path, file: &Metadata, has_content: bool) -> (State, O
             opened.take(COPY_BYTES_MAX).read_to_end(&mut bytes)?;
             return Ok((hash_of(&bytes), attributes, Some(bytes)));
         }
-        let mut hasher = Sha256::new();
-        io::copy(&mut opened.take(HASH_BYTES_MAX), &mut hasher)?;
-        Ok((HEXLOWER.encode(&hasher.finalize()), attributes, None))
+        let (digest, _) = crate::checksum::sha256(opened.take(HASH_BYTES_MAX))?;
+        Ok((HEXLOWER.encode(&digest), attributes, None))
     });
     let content = content.inspect_err(|error| tracing::debug!(path = %path.display(), %error, "only the mode of a file is watched"));
     let (hash, attributes, bytes) = content.unwrap_or_default();

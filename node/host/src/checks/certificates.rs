@@ -11,7 +11,7 @@ use rustls::{
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
         verify_server_cert_signed_by_trust_anchor,
     },
-    crypto::{WebPkiSupportedAlgorithms, ring, verify_tls13_signature_with_raw_key},
+    crypto::{WebPkiSupportedAlgorithms, verify_tls13_signature_with_raw_key},
     server::ParsedCertificate,
 };
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime, pem::PemObject};
@@ -43,10 +43,11 @@ impl Trust {
         self: std::sync::Arc<Self>,
         identity: Option<Identity>,
     ) -> Result<rustls::ClientConfig, Error> {
-        let builder = rustls::ClientConfig::builder_with_provider(ring::default_provider().into())
-            .with_safe_default_protocol_versions()?
-            .dangerous()
-            .with_custom_certificate_verifier(self);
+        let builder =
+            rustls::ClientConfig::builder_with_provider(node_net::crypto_provider().into())
+                .with_safe_default_protocol_versions()?
+                .dangerous()
+                .with_custom_certificate_verifier(self);
         match identity {
             Some((chain, key)) => builder.with_client_auth_cert(chain, key),
             None => Ok(builder.with_no_client_auth()),
@@ -54,7 +55,10 @@ impl Trust {
     }
 
     pub(crate) fn anyone() -> Self {
-        Self { store: None, algorithms: ring::default_provider().signature_verification_algorithms }
+        Self {
+            store: None,
+            algorithms: node_net::crypto_provider().signature_verification_algorithms,
+        }
     }
 
     pub(crate) fn of(certificates: Vec<CertificateDer<'static>>) -> Self {

@@ -5,7 +5,6 @@
 use super::{file::Fault, http::describe, log_position::text};
 use flate2::bufread::MultiGzDecoder;
 use protocol::{document::spec::FileSpec, text::has_utf16_mark, types::verdict::Verdict};
-use sha2::{Digest, Sha256};
 use std::{
     collections::BTreeMap,
     fs::{File, Metadata},
@@ -88,12 +87,10 @@ fn fails(what: String) -> Search {
 fn begin(probe: &FileSpec, path: &Path) -> io::Result<Search> {
     let flags = rustix::fs::OFlags::NONBLOCK.bits().cast_signed();
     let open = || File::options().read(true).custom_flags(flags).open(path);
-    if let Some(wanted) = probe.sha256 {
-        let mut hash = Sha256::new();
-        io::copy(&mut open()?, &mut hash)?;
-        if wanted != <[u8; 32]>::from(hash.finalize()) {
-            return Ok(fails("has changed: its SHA-256 differs".to_owned()));
-        }
+    if let Some(wanted) = probe.sha256
+        && wanted != crate::checksum::sha256(open()?)?.0
+    {
+        return Ok(fails("has changed: its SHA-256 differs".to_owned()));
     }
     let mut file = BufReader::new(open()?);
     let is_packed = file.fill_buf()?.starts_with(GZIP);

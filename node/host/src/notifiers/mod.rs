@@ -24,7 +24,7 @@ use crate::{
     secrets::{Mask, Secrets},
 };
 use data_encoding::HEXLOWER;
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use protocol::{
     agent::{DeliveryError, Notification},
     document::{

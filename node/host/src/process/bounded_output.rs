@@ -105,7 +105,7 @@ fn count(bytes: usize) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use rand::{Rng, SeedableRng, rngs::StdRng};
+    use rand::{RngExt, SeedableRng, rngs::StdRng};
 
     #[test]
     fn output_never_exceeds_its_size_limit() {

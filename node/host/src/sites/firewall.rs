@@ -56,7 +56,7 @@ fn tables(ruleset: &str) -> Vec<Table<'_>> {
                 tables.push(Table::new());
             }
             (["flags", "dormant"], None) => counts = false,
-            (["chain", name, "{"], _) => chain = Some(*name).filter(|_| counts),
+            (["chain", name, "{"], _) => chain = counts.then_some(*name),
             (["}"], _) => chain = None,
             (_, Some(name)) => {
                 tables

@@ -46,7 +46,7 @@ impl Ledger {
             && incident.ladder().is_none()
             && incident.restarts < TRIES_MAX;
         let wait = wait_after_failed_starts(if has_recovered { 0 } else { incident.restarts });
-        Some(last.ended_at?.plus(wait)).filter(|_| has_failed && waits && is_possible)
+        (has_failed && waits && is_possible).then_some(last.ended_at?.plus(wait))
     }
 
     /// Whether the last step, which asks for a start, was skipped after the latest try. No other step has run.

@@ -84,8 +84,11 @@ impl Learned {
                 let expires = known.expires?;
                 let span = Duration::from_secs(known.span()?);
                 // After a gap in the log, the wait starts later.
-                let later = Some(from.plus(span)).filter(|_| seconds(from) > known.last_seen);
-                Some(later.unwrap_or_else(|| moment(expires)))
+                Some(if seconds(from) > known.last_seen {
+                    from.plus(span)
+                } else {
+                    moment(expires)
+                })
             }
             // The learned data only fits the schedule that it was learned for.
             (Self::Arrivals(_), DeadlineModel::PaceHb)

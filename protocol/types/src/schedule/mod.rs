@@ -21,7 +21,6 @@ use crate::{
     time::Timestamp,
 };
 use cron::CronLine;
-use cronexpr::Crontab;
 use jiff::tz::TimeZone;
 use serde::{Deserialize, Serialize};
 use std::{ops::RangeInclusive, time::Duration};
@@ -168,8 +167,6 @@ impl Schedule {
 #[derive(Debug, Clone)]
 pub enum Due {
     Every(Duration),
-    /// For programs that parse an expression themselves. [`Due::read`] returns [`Due::CronLine`].
-    Cron(Box<Crontab>, TimeZone),
     Calendar(Box<Calendar>, TimeZone),
     Learned,
     CronLine(Box<CronLine>, TimeZone),
@@ -220,10 +217,6 @@ impl Due {
             Self::Learned => return None,
             Self::Several(all) => {
                 return all.iter().filter_map(|due| due.next_run(moment, since)).min();
-            }
-            Self::Cron(crontab, zone) => {
-                let next = |wall| older_formats::next_after(crontab, wall);
-                clock_changes::fixed_job(instant(moment)?, zone, next)
             }
             Self::CronLine(line, zone) if line.has_fixed_time() => {
                 clock_changes::fixed_job(instant(moment)?, zone, |wall| line.next_after(wall))

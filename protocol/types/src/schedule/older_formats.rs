@@ -7,8 +7,8 @@
 //! even the wrong ones, so it stays for them. Later formats use the parser in `cron.rs`.
 
 use super::{Calendar, Schedule};
-use cronexpr::{Crontab, MakeTimestamp};
-use jiff::{civil, tz::TimeZone};
+use cronexpr::MakeTimestamp;
+use jiff::{Timestamp, civil, tz::Offset};
 
 /// These releases accept a schedule that occurs soon after this day.
 const FIRST_DAY: civil::DateTime = civil::date(2026, 1, 1).at(0, 0, 0, 0);
@@ -34,12 +34,12 @@ pub fn accept_cron(line: &str) -> bool {
 
 /// Their library misses `L` in December.
 pub fn next_of_line(line: &str, wall: civil::DateTime) -> Option<civil::DateTime> {
-    next_after(&cronexpr::parse_crontab(&format!("{} UTC", line.trim())).ok()?, wall)
-}
-
-pub(super) fn next_after(crontab: &Crontab, wall: civil::DateTime) -> Option<civil::DateTime> {
-    let as_utc = wall.to_zoned(TimeZone::UTC).ok()?;
-    Some(crontab.find_next(MakeTimestamp(as_utc.timestamp())).ok()?.datetime())
+    let crontab = cronexpr::parse_crontab(&format!("{} UTC", line.trim())).ok()?;
+    // It has its own version of jiff, so times pass as numbers.
+    let after =
+        MakeTimestamp::from_nanosecond(Offset::UTC.to_timestamp(wall).ok()?.as_nanosecond());
+    let next = crontab.find_next(after.ok()?).ok()?.timestamp().as_second();
+    Some(Offset::UTC.to_datetime(Timestamp::from_second(next).ok()?))
 }
 
 #[cfg(test)]

@@ -83,7 +83,7 @@ fn fits_no_host(drill: &Drill<'_>, selectors: &[&Selector]) -> bool {
 }
 
 fn of_check(drill: &Drill<'_>, check: &CheckSpec) -> Option<Warning> {
-    let name = Some(&check.name).filter(|_| !check.is_judged_by_leader())?;
+    let name = (!check.is_judged_by_leader()).then_some(&check.name)?;
     if fits_no_host(drill, &[&check.selector]) {
         let effect = format!("check \"{name}\" runs nowhere: no host has {}", check.selector);
         return Some(Warning::new(WarningKind::NeverActs, effect, "correct its `where`"));

@@ -49,11 +49,11 @@ impl StartHost for ThisHost {
     }
 
     fn day_of(&self, at: Timestamp) -> String {
-        let now = jiff::Zoned::now();
+        let now = jiff::ZonedDateTime::now();
         let then = i64::try_from(at.millis())
             .ok()
             .and_then(|it| jiff::Timestamp::from_millisecond(it).ok());
-        let then = then.unwrap_or_default().to_zoned(now.time_zone().clone());
+        let then = then.unwrap_or_default().to_zoned_datetime(now.time_zone().clone());
         let format = match now.date().duration_since(then.date()).as_hours() / 24 {
             0 => "today at %H:%M",
             1..=6 => "on %A",

@@ -1,7 +1,7 @@
 //! A seeded property: an undo and its undo give the earlier trees, wherever the agent is killed.
 
 use super::*;
-use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
+use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 
 const PLACE: &str = "HEARTEN_TEST_ROUND_TRIP_IN";
 const SEEDS: u64 = 24;
@@ -62,7 +62,7 @@ fn undo_and_its_undo_give_the_earlier_trees() {
     for seed in 0..SEEDS {
         let (mut folder, mut dice) = (Folder::new(START), StdRng::seed_from_u64(seed));
         let good = (folder.shell(TREE), folder.moment());
-        let groups = Vec::from_iter(MISTAKES.choose_multiple(&mut dice, 4));
+        let groups = Vec::from_iter(MISTAKES.sample(&mut dice, 4));
         let script =
             Vec::from_iter(groups.iter().map(|it| *it.choose(&mut dice).unwrap())).join("; ");
         folder.work(&script);

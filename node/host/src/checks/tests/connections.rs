@@ -33,14 +33,17 @@ struct Server {
 }
 
 async fn serve(dialog: Dialog) -> Server {
-    drop(rustls::crypto::ring::default_provider().install_default());
+    drop(node_net::crypto_provider().install_default());
     let (key, folder) = (KeyPair::generate().unwrap(), tempfile::tempdir().unwrap());
     let mut params = CertificateParams::new(["localhost", "chat.test"].map(str::to_owned)).unwrap();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let (certificate, ca) = (params.self_signed(&key).unwrap(), folder.path().join("ca.pem"));
     std::fs::write(&ca, certificate.pem()).unwrap();
     let secret = PrivatePkcs8KeyDer::from(key.serialize_der()).into();
-    let config = rustls::ServerConfig::builder().with_no_client_auth();
+    let config = rustls::ServerConfig::builder_with_provider(node_net::crypto_provider().into())
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_no_client_auth();
     let config = config.with_single_cert(vec![certificate.der().clone()], secret).unwrap();
     let (acceptor, listener) = (
         tokio_rustls::TlsAcceptor::from(Arc::new(config)),

@@ -21,7 +21,7 @@ async fn serve(ends_after: Duration) -> (SocketAddr, Vec<u8>) {
 
 /// `head` is the status of each answer, and any headers.
 async fn serve_with(ends_after: Duration, head: String) -> (SocketAddr, Vec<u8>) {
-    drop(rustls::crypto::ring::default_provider().install_default());
+    drop(node_net::crypto_provider().install_default());
     let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let root = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
@@ -32,7 +32,9 @@ async fn serve_with(ends_after: Duration, head: String) -> (SocketAddr, Vec<u8>)
     params.not_after = rcgen::date_time_ymd(1970, 1, 1) + (now - 10 * DAY + ends_after);
     let certificate = params.signed_by(&key, &root).unwrap();
     let secret = PrivateKeyDer::from(PrivatePkcs8KeyDer::from(key.serialize_der()));
-    let config = rustls::ServerConfig::builder()
+    let config = rustls::ServerConfig::builder_with_provider(node_net::crypto_provider().into())
+        .with_safe_default_protocol_versions()
+        .unwrap()
         .with_no_client_auth()
         .with_single_cert(vec![certificate.der().clone()], secret)
         .unwrap();
