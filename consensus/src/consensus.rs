@@ -106,7 +106,7 @@ pub enum ProposeError {
 
 impl Consensus {
     /// Opens or creates the store in `dir` and joins the group that the store belongs to. A new
-    /// store belongs to no group until [`found`](Self::found) is called or a leader adds it.
+    /// store belongs to no group until [`bootstrap`](Self::bootstrap) is called or a leader adds it.
     ///
     /// # Errors
     /// Returns an [`OpenError`]. If the disk is full, the caller can try again later.

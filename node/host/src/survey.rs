@@ -12,7 +12,7 @@ use node_disk::blocking::run_blocking;
 use protocol::{
     document::{host_probes::CpuTime, spec::CheckSpec},
     text::counted,
-    types::{numbered, since, time::Timestamp},
+    types::{numbered, time::Timestamp},
 };
 use serde::{Deserialize, Serialize};
 use std::{
@@ -33,18 +33,18 @@ pub const UNWATCHED_MAX: usize = 20;
 numbered! {
     /// The shares are percentages.
     pub struct Survey {
-        1 => unwatched: Vec<Unwatched>, since since::SERVICES;
-        2 => processor: Option<u32>, since since::SERVICES;
-        3 => memory: Option<u32>, since since::SERVICES;
+        1 => unwatched: Vec<Unwatched>, since Services;
+        2 => processor: Option<u32>, since Services;
+        3 => memory: Option<u32>, since Services;
         /// Of the root file system.
-        4 => disk: Option<u32>, since since::SERVICES;
+        4 => disk: Option<u32>, since Services;
         /// Further things that no check sees. An older host couldn't read a new variant of [`Unwatched`].
-        5 => notes: Vec<String>, since since::WORK;
+        5 => notes: Vec<String>, since Work;
         /// The latest events, newest first.
-        6 => changes: Vec<crate::changes::TimelineEvent>, since since::RELEASES;
-        7 => coverage: Vec<crate::changes::Coverage>, since since::WAYS_BACK;
+        6 => changes: Vec<crate::changes::TimelineEvent>, since Releases;
+        7 => coverage: Vec<crate::changes::Coverage>, since WaysBack;
         /// Only for `discover`. A health report has them otherwise.
-        8 => risks: Vec<protocol::types::risk::Risk>, since since::RISKS;
+        8 => risks: Vec<protocol::types::risk::Risk>, since Risks;
     }
 }
 

@@ -5,7 +5,6 @@
 //! - `finding` applies their rules to the inventory of a host.
 //! - `mesh_wide` writes them as rules that each host binds, and `mesh_wide_plan` decides which the mesh lacks.
 //! - `plan` writes documents for single hosts instead, and `conversion` decides whether those can be replaced.
-//! - `older_formats` fits them to a mesh that has not been upgraded.
 //! - `watch` writes the documents for one service or site.
 //! - `versions` finds the signed standing recipes that this binary has in another version, by their `version_marks`.
 //! - `replacement` renews the documents of earlier recipes, which are in `released`.
@@ -19,7 +18,6 @@ mod mesh_wide;
 pub mod mesh_wide_plan;
 #[cfg(test)]
 mod mesh_wide_tests;
-mod older_formats;
 mod origin;
 mod plan;
 mod recipe;
@@ -32,7 +30,6 @@ pub mod versions;
 pub mod watch;
 
 pub use finding::{Finding, HostReport, Trial, findings};
-pub use older_formats::{fit_format, has_healing, text_for_format};
 pub use origin::is_of_recipe;
 pub use plan::{Existing, Host, Plan, Proposal, plan};
 pub use recipe::{FOLDER, Recipe, RecipeError, load};

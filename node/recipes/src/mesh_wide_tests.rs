@@ -38,7 +38,7 @@ fn apply(mesh: &mut Existing, sources: &[Source]) {
 fn discover(mesh: &mut Existing, hosts: &[Host]) -> Plan {
     let hosts: Vec<Host> = hosts.iter().map(|host| labeled(host.clone(), mesh)).collect();
     let plan =
-        mesh_wide_plan::plan(&mesh_wide(), &hosts, mesh, &mut replacement::renew(mesh, &[]), false);
+        mesh_wide_plan::plan(&mesh_wide(), &hosts, mesh, &mut replacement::renew(mesh), false);
     if !plan.sources.is_empty() {
         apply(mesh, &plan.sources);
     }

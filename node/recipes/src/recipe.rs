@@ -89,9 +89,9 @@ pub(crate) struct Rule {
     /// Its documents need format 7.
     #[serde(default)]
     pub(crate) only_mesh_wide: bool,
-    /// The format that its documents need, if that is above 7.
-    #[serde(default)]
-    format: u32,
+    /// Copies of the shipped recipes of 0.5.0 have this key.
+    #[serde(default, rename = "format")]
+    _format: u32,
     /// As a standing recipe, it watches the ports without a connection.
     #[serde(default)]
     pub(crate) logs_connections: bool,
@@ -222,11 +222,6 @@ impl Recipe {
     /// Makes one of our recipes a standing one. That needs a mesh with format 7.
     pub const fn make_mesh_wide(&mut self) {
         self.is_mesh_wide = self.file.is_none() && !self.rule.on_request;
-    }
-
-    /// Whether all hosts of a mesh with this format can read its documents.
-    pub const fn fits_format(&self, format: u32) -> bool {
-        self.rule.format <= format
     }
 
     /// Whether it acts without a runbook.

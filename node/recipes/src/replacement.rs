@@ -18,16 +18,12 @@ use protocol::{
     service::ServiceStep,
     types::{
         document_key::{DocumentKey, DocumentKind},
-        id::{Labels, Name},
+        id::Name,
     },
 };
-use semver::Version;
 use serde::Serialize;
 use std::{collections::BTreeMap, sync::LazyLock};
 use toml_edit::{DocumentMut, Table};
-
-/// The first version whose agents know `hearten repair`.
-const FIRST_VERSION: Version = Version::new(0, 2, 1);
 
 macro_rules! released {
     ($($name:literal)+) => { [$(($name, include_str!(concat!("../released/0.2.0/", $name, ".toml")))),+] };
@@ -63,10 +59,6 @@ pub struct KeptRunbook {
     /// Its documents, and those of the current recipe. Both are empty if there is nothing to merge.
     pub current: String,
     pub proposed: String,
-}
-
-pub fn runs_current_recipes(version: &str) -> bool {
-    Version::parse(version).is_ok_and(|version| version >= FIRST_VERSION)
 }
 
 /// Whether `discover` has written this runbook for this check from an old recipe, however it was edited since.
@@ -117,8 +109,7 @@ fn origin(runbook: &Runbook, check: &Check) -> Option<(&'static Recipe, Values)>
     Some((recipe, values))
 }
 
-/// `old_hosts` are the names and labels of the hosts that can't run the current recipes.
-pub fn renew(existing: &Existing, old_hosts: &[(&str, &Labels)]) -> Renewal {
+pub fn renew(existing: &Existing) -> Renewal {
     let mut renewal = Renewal::default();
     for document in existing.all() {
         let Document::Runbook(runbook) = document else { continue };
@@ -136,10 +127,6 @@ pub fn renew(existing: &Existing, old_hosts: &[(&str, &Labels)]) -> Renewal {
                 proposed,
             });
         };
-        if let Some((host, _)) = old_hosts.iter().find(|(_, labels)| check.selector.fits(labels)) {
-            keep(format!("{host} has an older release: upgrade it first"), Default::default());
-            continue;
-        }
         match Change::of(existing, runbook, recipe, &values) {
             Some(Change { obstacle: Some(reason), texts }) => keep(reason, texts),
             Some(Change { obstacle: None, texts: [_, text] }) => {

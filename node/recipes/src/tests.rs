@@ -318,7 +318,7 @@ pub(crate) fn discovered(recipes: &[Recipe], is_shadow: bool) -> String {
 }
 
 fn renewed(mesh: &mut Existing) -> Renewal {
-    let renewal = replacement::renew(mesh, &[]);
+    let renewal = replacement::renew(mesh);
     mesh.documents.extend(renewal.sources.iter().flat_map(written));
     renewal
 }
@@ -368,16 +368,4 @@ fn edits_and_own_runbooks_survive_the_replacement() {
     }
     let sshd = renewal.sources.iter().find(|source| source.file == "discovered/sshd.toml").unwrap();
     assert!(sshd.text.contains("SSH-2") && sshd.text.contains("depends_on"), "{}", sshd.text);
-}
-
-#[test]
-fn old_recipe_stays_until_its_hosts_are_upgraded() {
-    let mesh = existing(&discovered(&replacement::RELEASED, false));
-    let labels = [("runs_containers".to_owned(), "yes".to_owned())].into();
-    let kept = replacement::renew(&mesh, &[("b", &labels)]).kept;
-    assert_eq!(kept.iter().map(|one| one.runbook.as_str()).collect::<Vec<_>>(), ["containers"]);
-    assert_eq!(
-        ["0.2.0", env!("CARGO_PKG_VERSION")].map(replacement::runs_current_recipes),
-        [false, true]
-    );
 }

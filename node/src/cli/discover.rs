@@ -12,7 +12,7 @@ use super::{
     session::Session,
 };
 use node_api::{
-    Exit, Failure, Query, Request,
+    Failure, Query, Request,
     views::{
         FullMeshView, MeshView, PeerRow, SCHEMA,
         coverage::CoverageRow,
@@ -26,7 +26,7 @@ use node_api::{
     },
 };
 use node_recipes::{
-    Existing, Host, Plan, Proposal, Recipe, fit_format, has_healing, mesh_wide_plan,
+    Existing, Host, Plan, Proposal, Recipe, mesh_wide_plan,
     replacement::{self, KeptRunbook, Renewal},
     versions::{NewVersion, new_versions},
 };
@@ -52,7 +52,11 @@ const HINT: &str = "`hearten discover --json` lists all";
 const HEALING: &str = "Without a question, hosts will start what has crashed, or what a boot or an update has left down. \
     They will also restart what serves no one. To be asked, see `hearten help healing`.";
 
-/// An older agent sends none.
+/// Whether these documents let a host start or restart a service without a question.
+fn has_healing(source: &Source) -> bool {
+    [r#""repair", "revive""#, r#""repair", "heal""#].iter().any(|it| source.text.contains(it))
+}
+
 #[derive(serde::Deserialize)]
 struct Surveys {
     #[serde(default)]
@@ -71,18 +75,14 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
     let applies = apply || change.propose || change.dry_run;
     // A missing key should not show only after the wait.
     let operator = if applies { documents::author(session, &change)? } else { None };
-    let FullMeshView { mesh: MeshView { revision, .. }, has_mesh_wide_recipes, format, .. } =
+    let FullMeshView { mesh: MeshView { revision, .. }, format, .. } =
         session.ask_for(Query::Mesh)?;
-    fit_format(&mut recipes, format)
-        .map_err(|error| Failure::new(Exit::Failed, error.to_string()))?;
+    super::upgrade::require_upgraded(format)?;
     // A guard has no runbook that could stay in the shadow.
     recipes.retain(|recipe| !(shadow && recipe.is_guard()));
-    if has_mesh_wide_recipes {
-        recipes.iter_mut().for_each(Recipe::make_mesh_wide);
-    }
-    let mut old_hosts = session.rows::<PeerRow>(Query::Peers)?;
-    let members = old_hosts.len();
-    let is_sample = has_mesh_wide_recipes && members > SAMPLE_MAX;
+    recipes.iter_mut().for_each(Recipe::make_mesh_wide);
+    let members = session.rows::<PeerRow>(Query::Peers)?.len();
+    let is_sample = members > SAMPLE_MAX;
     format::message(&if is_sample {
         format!(
             "asking {SAMPLE_MAX} of the {members} hosts what they run, some for each set of labels, and trying the checks …"
@@ -104,19 +104,8 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
         let named = silent[..silent.len().min(ROWS_MAX)].join("\n");
         return Err(Failure::unavailable(named));
     }
-    old_hosts.retain(|host| !replacement::runs_current_recipes(&host.version));
-    let old_hosts: Vec<_> =
-        old_hosts.iter().map(|host| (host.name.as_str(), &host.labels)).collect();
-    let old_names = BTreeSet::from_iter(old_hosts.iter().map(|(name, _)| *name));
-    let too_old = hosts.extract_if(.., |host| old_names.contains(host.name.as_str()));
-    silent.extend(too_old.map(|host| {
-        format!(
-            "{} has an older release, which can't run these recipes: upgrade it first",
-            host.name
-        )
-    }));
     let existing = existing(session)?;
-    let mut renewal = replacement::renew(&existing, &old_hosts);
+    let mut renewal = replacement::renew(&existing);
     let mut plan = mesh_wide_plan::plan(&recipes, &hosts, &existing, &mut renewal, shadow);
     plan.skipped.extend(silent);
     if is_sample && plan.sources.iter().any(|it| it.file.starts_with("discovered/hosts/")) {
@@ -126,7 +115,7 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
     let versions = new_versions(&recipes, &existing.documents);
     let unedited = versions.iter().filter(|one| !one.is_edited);
     plan.sources.extend(unedited.map(|one| one.proposed.clone()));
-    if !shadow && plan.sources.iter().any(|it| has_healing(&it.text)) {
+    if !shadow && plan.sources.iter().any(has_healing) {
         plan.advice.push(HEALING.to_owned());
     }
     if !applies || plan.sources.is_empty() {

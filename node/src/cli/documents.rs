@@ -226,7 +226,7 @@ pub(super) fn sign_and_send(
     }
     bundle.terms = Terms { scope, needs_review: options.propose };
     bundle.message = options.message;
-    valid_documents::add_index(session, operator, preview, &mut bundle)?;
+    valid_documents::add_index(operator, preview, &mut bundle)?;
     bundle.valid = valid_documents::after(operator, preview, &bundle)?;
     let signatures = vec![operator.key.sign(&bundle.signed_bytes())?];
     let change = Proposal::Documents(SignedBundle { bundle, signatures });

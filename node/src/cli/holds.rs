@@ -18,9 +18,8 @@ use node_api::{
     },
 };
 use protocol::{
-    ledger::package_holds::rules::extension_selector,
-    record::operator_command::Action,
-    types::{id::Name, since},
+    ledger::package_holds::rules::extension_selector, record::operator_command::Action,
+    types::id::Name,
 };
 use std::{collections::BTreeMap, path::Path, time::Duration};
 
@@ -73,12 +72,7 @@ pub(super) fn extend(
 ) -> Result<(), Failure> {
     let status = session.ask_for::<FullStatus>(Query::Status)?;
     let (holds, operator) = (holds_of(&status.holds, package)?, session.operator(key)?);
-    if status.mesh.format < since::LASTING_GUARDS.0 {
-        return Err(Failure::new(
-            Exit::Conflict,
-            "nothing is extended: upgrade all hosts first, or use `apt-mark hold`",
-        ));
-    }
+    super::upgrade::require_upgraded(status.mesh.format)?;
     for (name, rows) in holds {
         let until = rows.iter().map(|it| it.until).fold(operator.mesh.now, Ord::max).plus(lasts);
         let (selector, reason) = (extension_selector(), format!("extend the hold of {package}"));

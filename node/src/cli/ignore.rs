@@ -12,10 +12,7 @@ use node_api::{
 use protocol::{
     document::problem::did_you_mean,
     ledger::ignored::{IGNORED_LABEL, ignored_in},
-    types::{
-        id::{LABEL_BYTES_MAX, Labels},
-        since,
-    },
+    types::id::{LABEL_BYTES_MAX, Labels},
 };
 use std::collections::BTreeSet;
 
@@ -33,12 +30,7 @@ pub(super) fn run(session: &Session, options: IgnoreOptions) -> Result<(), Failu
     }
     let (operator, status) =
         (documents::author(session, &change)?, session.ask_for::<FullStatus>(Query::Status)?);
-    if status.mesh.format < since::DAILY_USE.0 {
-        return Err(Failure::new(
-            Exit::Conflict,
-            "older agents can't ignore a service: upgrade all hosts first",
-        ));
-    }
+    super::upgrade::require_upgraded(status.mesh.format)?;
     let PeerView { row: host, checks, .. } =
         session.ask_for(Query::Peer { name: host.unwrap_or_else(|| status.mesh.own.clone()) })?;
     let checks = checks

@@ -126,12 +126,7 @@ fn add(session: &Session, options: AddNotifierOptions) -> Result<(), Failure> {
     if !new_secrets.is_empty() {
         let hosts = secrets::recipients(session, &Selector::default())?;
         for (name, value) in &new_secrets {
-            sources.push(secrets::sealed(
-                session,
-                Name::parse(name).map_err(usage)?,
-                value,
-                &hosts,
-            )?);
+            sources.push(secrets::sealed(Name::parse(name).map_err(usage)?, value, &hosts)?);
         }
     }
     let is_proposal = change.propose;

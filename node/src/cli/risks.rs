@@ -27,7 +27,7 @@ fn of_this_host(session: &Session) -> Result<RisksView, Failure> {
 /// This host looks now. The others have reported theirs.
 pub(super) fn of_mesh(session: &Session) -> Result<RisksView, Failure> {
     let FullStatus { mesh, risks: mut reported, .. } = session.ask_for(Query::Status)?;
-    if session.is_remote() || mesh.format < protocol::types::since::RISKS.0 {
+    if session.is_remote() {
         return Ok(RisksView { risks: reported, unchecked: Vec::new() });
     }
     let mut view = of_this_host(session)?;

@@ -12,10 +12,7 @@ use super::{
 };
 use node_api::{
     Exit, Failure, Query,
-    views::{
-        FullMeshView,
-        secrets::{RecipientRow, SecretRow},
-    },
+    views::secrets::{RecipientRow, SecretRow},
 };
 use node_net::identity::{
     key::{seal, seal_shared},
@@ -56,7 +53,7 @@ fn set(session: &Session, options: SetSecretOptions) -> Result<(), Failure> {
     let operator = documents::author(session, &options.change)?;
     let hosts = recipients(session, &Selector::of(options.labels))?;
     // The recipients are on the screen before the value is typed.
-    let source = sealed(session, options.name, &read_value()?, &hosts)?;
+    let source = sealed(options.name, &read_value()?, &hosts)?;
     documents::apply_sources(session, operator, vec![source], Vec::new(), options.change)
 }
 
@@ -80,28 +77,21 @@ pub(super) fn recipients(
     Ok(hosts)
 }
 
-pub(super) fn sealed(
-    session: &Session,
-    name: Name,
-    value: &str,
-    hosts: &[RecipientRow],
-) -> Result<Source, Failure> {
+pub(super) fn sealed(name: Name, value: &str, hosts: &[RecipientRow]) -> Result<Source, Failure> {
     let failed = |whom: &Name, error| {
         Failure::new(Exit::Failed, format!("cannot encrypt for {whom}: {error}"))
     };
-    let is_shared = session.ask_for::<FullMeshView>(Query::Mesh)?.has_shared_secrets;
-    let shared = is_shared.then(|| seal_shared(value.as_bytes())).transpose();
-    let shared = shared.map_err(|error| failed(&name, error))?;
-    let content = shared.as_ref().map_or(value.as_bytes(), |(_, key)| key.as_slice());
+    let (shared, key) = seal_shared(value.as_bytes()).map_err(|error| failed(&name, error))?;
     let progress = Progress::of(hosts.len());
     let for_host = |(done, host): (usize, &RecipientRow)| {
         progress.if_long(|| format!("encrypted for {done} of {} hosts", hosts.len()));
-        let bytes = seal(&host.public_key, content).map_err(|error| failed(&host.name, error))?;
+        let bytes =
+            seal(&host.public_key, key.as_slice()).map_err(|error| failed(&host.name, error))?;
         Ok((host.name.to_string(), SealedValue { public_key: host.public_key, bytes }))
     };
     let recipients = hosts.iter().enumerate().map(for_host).collect::<Result<_, Failure>>()?;
     let secret = Secret { name, recipients };
-    let text = shared.map_or_else(|| secret.to_toml(), |(value, _)| secret.to_toml_with(&value));
+    let text = secret.to_toml_with(&shared);
     Ok(Source { file: format!("secret {}", secret.name), text })
 }
 

@@ -23,7 +23,6 @@ use protocol::{
     document::problem::did_you_mean,
     types::{
         id::IncidentId,
-        since,
         time::{Timestamp, format_span},
     },
 };
@@ -65,12 +64,7 @@ pub(super) fn approve(session: &Session, options: ApproveOptions) -> Result<(), 
         return operator_commands::approve(session, approval);
     }
     let status: Status = session.ask_for(Query::Status)?;
-    if status.full.mesh.format < since::HEALING.0 {
-        return Err(Failure::new(
-            Exit::Conflict,
-            "older agents know no standing approvals: upgrade all hosts first",
-        ));
-    }
+    super::upgrade::require_upgraded(status.full.mesh.format)?;
     let message = approval.reason.clone().unwrap_or_default();
     let change = ChangeOptions {
         propose: options.propose,

@@ -29,6 +29,16 @@ use protocol::{
 };
 use std::{cmp::Reverse, collections::BTreeSet, path::Path};
 
+/// Refuses a command that the hosts of an old release would not follow.
+pub(super) fn require_upgraded(format: u32) -> Result<(), Failure> {
+    if Format(format).is_outdated() {
+        let why =
+            "nothing was changed, because some hosts have an old release: upgrade all hosts first";
+        return Err(Failure::new(Exit::Conflict, why));
+    }
+    Ok(())
+}
+
 /// How many hosts that are listed as down are asked. Each group without an answer takes two seconds.
 const ASKED_MAX: usize = 4 * waves::AT_ONCE_MIN;
 

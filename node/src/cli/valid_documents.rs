@@ -3,11 +3,11 @@
 //! The agent sends the current list. It may lie, so the command line checks that operators signed
 //! exactly this list, and applies only changes that are in the operator's own files.
 
-use super::session::{Operator, Session};
+use super::session::Operator;
 use data_encoding::HEXLOWER;
 use node_api::{
-    Exit, Failure, Query,
-    views::{FullMeshView, PreviewView, TouchView},
+    Exit, Failure,
+    views::{PreviewView, TouchView},
 };
 use protocol::{
     codec,
@@ -41,15 +41,12 @@ pub(super) fn after(
 
 /// Adds the index of the hosts, if the mesh has so many that it needs one.
 pub(super) fn add_index(
-    session: &Session,
     operator: &Operator,
     preview: &PreviewView,
     bundle: &mut Bundle,
 ) -> Result<(), Failure> {
     let (valid, changes) = before(operator, preview, bundle)?;
-    if let Some(index) = Index::for_bundle(&valid, &changes, bundle)
-        && session.ask_for::<FullMeshView>(Query::Mesh)?.has_host_index
-    {
+    if let Some(index) = Index::for_bundle(&valid, &changes, bundle) {
         bundle.sources.push(index.to_source());
     }
     Ok(())

@@ -9,7 +9,7 @@ use node_api::{
     Exit, Failure, Query,
     views::{full_status::FullStatus, service_names::is_name_of},
 };
-use node_recipes::{is_of_recipe, text_for_format, watch};
+use node_recipes::{is_of_recipe, watch};
 use protocol::document::{
     Document,
     bundle::Source,
@@ -55,9 +55,7 @@ pub(super) fn run(session: &Session, options: WatchOptions) -> Result<(), Failur
             ));
             return Ok(());
         }
-        let fitted =
-            |it: Source| Source { text: text_for_format(&it.text, status.mesh.format), ..it };
-        sources.into_iter().map(fitted).collect()
+        sources
     };
     documents::apply_sources(session, operator, sources, Vec::new(), change)
 }

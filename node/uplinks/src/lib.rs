@@ -1,6 +1,6 @@
 //! Connects the members of a mesh with its voters.
 //!
-//! - [`frames`]: the stream on which a voter sends the log or a slice. A [`receiver`] passes it to the [`shared_agent`].
+//! - [`frames`]: the stream on which a voter sends the log or a slice. A [`receiver`] passes it to the [`node_agent::shared_agent`].
 //! - [`uplink`]: in a large mesh, a member talks to one voter. [`demand`] says when a slice is not enough.
 //! - [`health_relay`] and [`slice_server`] are the voter's side.
 

@@ -6,17 +6,17 @@ use crate::{
     service::{Scope, Service},
     version::{Kind, Subject},
 };
-use protocol_types::{numbered, since};
+use protocol_types::numbered;
 
 const PATH_CHARACTERS_MAX: usize = 100;
 
 numbered! {
     pub struct Coverage {
-        1 => service: String, since since::WAYS_BACK;
+        1 => service: String, since WaysBack;
         /// How many of its settings and files of code are recorded.
-        2 => files: u32, since since::WAYS_BACK;
+        2 => files: u32, since WaysBack;
         /// Each names something that can't go back, and says why.
-        3 => gaps: Vec<String>, since since::WAYS_BACK;
+        3 => gaps: Vec<String>, since WaysBack;
     }
 }
 

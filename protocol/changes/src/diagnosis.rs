@@ -1,7 +1,7 @@
 //! The cause of a failure, and the way to undo the change that it names.
 
 use crate::version::State;
-use protocol_types::{codec, numbered, shared_change::EditId, since};
+use protocol_types::{codec, numbered, shared_change::EditId};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
@@ -12,23 +12,23 @@ numbered! {
     /// It leaves the host, so all its texts are redacted.
     pub struct Diagnosis {
         /// The findings that the failure itself points to.
-        1 => cause: String, since since::CHANGES;
+        1 => cause: String, since Changes;
         /// A change that nothing points to, or the statement that none was found. Then all that an undo would touch.
-        2 => hint: String, since since::CHANGES;
-        3 => differences: Vec<Difference>, since since::CHANGES;
+        2 => hint: String, since Changes;
+        3 => differences: Vec<Difference>, since Changes;
         /// The digest of the differences that an approval would undo. Empty if there are none.
-        4 => change: String, since since::CHANGES;
+        4 => change: String, since Changes;
         /// The same change as other hosts know it. It is only sent, because release 0.3.0 could not read it from the disk.
-        5 => edit: Option<EditId>, since since::SHARED_CHANGES;
+        5 => edit: Option<EditId>, since SharedChanges;
     }
 }
 
 numbered! {
     pub struct Difference {
-        1 => title: String, since since::CHANGES;
+        1 => title: String, since Changes;
         /// Each begins with `-` or `+`.
-        2 => lines: Vec<String>, since since::CHANGES;
-        3 => is_undone: bool, since since::CHANGES;
+        2 => lines: Vec<String>, since Changes;
+        3 => is_undone: bool, since Changes;
     }
 }
 

@@ -8,7 +8,7 @@ use crate::{
     version::{Kind, Subject},
 };
 use protocol_types::{
-    numbered, since,
+    numbered,
     text::counted,
     time::{Timestamp, format_span},
 };
@@ -48,9 +48,9 @@ pub struct Event {
 numbered! {
     /// An [`Event`] as it leaves its host.
     pub struct TimelineEvent {
-        1 => at: Timestamp, since since::RELEASES;
-        2 => title: String, since since::RELEASES;
-        3 => loads: BTreeMap<String, Option<Timestamp>>, since since::RELEASES;
+        1 => at: Timestamp, since Releases;
+        2 => title: String, since Releases;
+        3 => loads: BTreeMap<String, Option<Timestamp>>, since Releases;
     }
 }
 

@@ -1,8 +1,9 @@
 //! Maintenance: periods in which nothing is repaired on some hosts, once or recurring.
 
 use crate::Selector;
+use protocol_types::feature::Feature;
 use protocol_types::{
-    format::{Feature, Format},
+    format::Format,
     id::Name,
     schedule::{
         older_formats,

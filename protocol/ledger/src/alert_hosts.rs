@@ -5,9 +5,9 @@
 
 use crate::{Ledger, host_table::Mark};
 use protocol_documents::{AlertProbe, HostLabel, spec::ProbeSpec};
+use protocol_types::feature::Feature;
 use protocol_types::{
     alert::{self, Alert},
-    format::Feature,
     id::Name,
     member::Member,
     time::Timestamp,

@@ -7,9 +7,9 @@
 use crate::{Ledger, incident::Incident, recent_repairs::HOUR, shared_check::spec_of_others};
 use protocol_documents::Bounds;
 use protocol_records::Trigger;
+use protocol_types::feature::Feature;
 use protocol_types::{
     fault_injection::{self, InjectedBug},
-    format::Feature,
     id::PeerId,
     incident_state::IncidentState,
     refusal::Refusal,

@@ -1,7 +1,8 @@
 //! Deletes hosts that have left, so that a fleet whose machines come and go doesn't fill the roster.
 
 use crate::Ledger;
-use protocol_types::{id::PeerId, member::MemberStatus, since, time::Timestamp};
+use protocol_types::feature::Feature;
+use protocol_types::{id::PeerId, member::MemberStatus, time::Timestamp};
 use std::{collections::BTreeSet, time::Duration};
 
 const DAY: Duration = Duration::from_secs(24 * 3_600);
@@ -12,7 +13,7 @@ const KEPT_FOR: Duration = Duration::from_secs(30 * 24 * 3_600);
 /// Runs with the first entry of a day, because it reads the whole history. `before` is the time of the entry before it.
 pub(crate) fn delete_old_ones(ledger: &mut Ledger, before: Timestamp) {
     let day = |at: Timestamp| u128::from(at.millis()) / DAY.as_millis();
-    if ledger.format < since::LARGE_MESHES || day(before) == day(ledger.last_at) {
+    if !ledger.has(Feature::LargeMeshes) || day(before) == day(ledger.last_at) {
         return;
     }
     let old = ledger.roster.0.iter().filter(|(_, member)| {

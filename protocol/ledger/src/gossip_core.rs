@@ -4,7 +4,8 @@
 //! constant cost. Without one, a few hosts in each site are enough to notify people.
 
 use crate::Ledger;
-use protocol_types::{format::Feature, id::PeerId};
+use protocol_types::feature::Feature;
+use protocol_types::id::PeerId;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// With more members, a mesh is large. It must be a power of two.

@@ -2,10 +2,8 @@
 
 use crate::Ledger;
 use protocol_documents::spec::CheckSpec;
-use protocol_types::{
-    id::{Labels, Name},
-    since,
-};
+use protocol_types::feature::Feature;
+use protocol_types::id::{Labels, Name};
 
 /// A number follows it. The value of the label is the name of a service, a site or a check.
 pub const IGNORED_LABEL: &str = "ignored_";
@@ -27,7 +25,7 @@ impl Ledger {
     }
 
     fn names_ignored(&self, labels: &Labels, name: &Name, check: &CheckSpec) -> bool {
-        self.format() >= since::DAILY_USE
+        self.has(Feature::DailyUse)
             && !name.is_remote()
             && !check.is_judged_by_leader()
             && ignored_in(labels).any(|(_, ignored)| {

@@ -57,6 +57,7 @@ mod local_starts;
 mod locks;
 pub mod members;
 pub mod name_labels;
+mod old_hosts;
 pub mod outcome;
 mod outline;
 pub mod overtaken;

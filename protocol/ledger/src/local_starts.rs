@@ -18,13 +18,13 @@ use protocol_documents::{
     spec::{OnSpec, Spec},
 };
 use protocol_records::{Position, Trigger, budget::Journal, local_start::LocalStart};
+use protocol_types::feature::Feature;
 use protocol_types::{
     format::Format,
     id::{IncidentId, Labels, PeerId},
     incident_state::IncidentState,
     refusal::Refusal,
     silence::Silence,
-    since,
     time::Timestamp,
     verdict::Verdict,
 };
@@ -47,7 +47,7 @@ fn has_limits(plan: &Runbook) -> bool {
 impl Ledger {
     /// The same, as an agent sees it that supports at most this format.
     pub fn may_take_over_in(runbook: &Runbook, format: Format) -> bool {
-        let is_harmless = |step: &Step| format >= since::PATHS && step.only_boots_host();
+        let is_harmless = |step: &Step| format.has(Feature::Paths) && step.only_boots_host();
         let mut of_others = runbook.steps.iter().filter(|step| step.by != By::Affected);
         let acts = of_others.any(|step| step.tells().is_none() && !is_harmless(step));
         let is_about_loss =
@@ -79,7 +79,7 @@ impl Ledger {
     /// Whether the documents let this host run the start of this runbook without a quorum.
     pub fn may_start_alone(&self, peer: PeerId, plan: &Runbook) -> Result<(), Refusal> {
         let limited = "a written limit applies to the start, and only a majority can keep it";
-        if self.format < since::LOCAL_STARTS {
+        if !self.has(Feature::LocalStarts) {
             return refused("an agent of the mesh is too old for starts without a quorum");
         }
         if has_limits(plan) {
@@ -104,7 +104,7 @@ impl Ledger {
         let context = Context { position: Position { index: id.0, ..self.position }, at, by: peer };
         let incident = draft_beside_others(self, &context, peer, trigger)?;
         let plan = incident.plan.as_ref().filter(|plan| plan.starts_after_a_crash());
-        let Some(plan) = plan.filter(|_| self.format >= since::LOCAL_STARTS) else {
+        let Some(plan) = plan.filter(|_| self.has(Feature::LocalStarts)) else {
             return Ok(None);
         };
         self.may_start_alone(peer, plan)?;
@@ -121,7 +121,7 @@ impl Ledger {
 
     /// Whether the next step starts a crashed service. That waits neither for evidence nor for the default limits.
     pub fn is_start_next(&self, incident: &Incident) -> bool {
-        self.format >= since::LOCAL_STARTS
+        self.has(Feature::LocalStarts)
             && incident.next_step_index == 0
             && incident.ladder().is_none()
             && matches!(incident.trigger, Trigger::Check { verdict: Verdict::Fail, .. })

@@ -4,9 +4,9 @@
 //! lock, so two repairs can't wait for each other's locks.
 
 use crate::{Ledger, incident::Incident};
+use protocol_types::feature::Feature;
 use protocol_types::{
-    id::Name, incident_state::IncidentState, outcome::Part, refusal::Refusal, since,
-    time::Timestamp,
+    id::Name, incident_state::IncidentState, outcome::Part, refusal::Refusal, time::Timestamp,
 };
 
 impl Incident {
@@ -44,7 +44,7 @@ pub(super) fn is_free(ledger: &Ledger, incident: &Incident, at: Timestamp) -> Re
 fn host_of(ledger: &Ledger, holder: &Incident) -> String {
     let (name, is_removed) =
         (ledger.roster().name(holder.peer), ledger.roster().member(holder.peer).is_none());
-    match holder.in_flight().filter(|_| is_removed && ledger.format() >= since::RELEASES) {
+    match holder.in_flight().filter(|_| is_removed && ledger.has(Feature::Releases)) {
         Some(attempt) => format!("{name} (removed, but its step may run until {})", attempt.until),
         None => name,
     }

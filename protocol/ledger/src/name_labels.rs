@@ -11,13 +11,13 @@ use protocol_documents::{
     spec::{ChannelSpec, Spec},
     validate::parse_bundle,
 };
+use protocol_types::feature::Feature;
 use protocol_types::{
     document_key::DocumentKey,
     format::Format,
     id::Labels,
     member::{Member, MemberStatus},
     peer_info::PeerInfo,
-    since,
 };
 use std::{
     borrow::Cow,
@@ -123,7 +123,7 @@ fn hide(ledger: &mut Ledger, names: &BTreeSet<String>) {
 
 /// Call it when the mesh reaches format 9. The removal of the last guest may have caused that.
 pub(crate) fn keep_selections(ledger: &mut Ledger, from: Format, is_removal: bool) {
-    if from < since::DAILY_USE {
+    if !from.has(Feature::DailyUse) {
         ledger.hidden_names = conditions(ledger).into_keys().map(|it| (it, None)).collect();
     } else if is_removal {
         let nameless = ledger.roster.hosts().filter(|(_, it)| !it.labels.contains_key(HOST_LABEL));
@@ -139,7 +139,7 @@ pub(crate) fn update(ledger: &mut Ledger) {
     let is_wanted = used.into_keys().any(|mark| !hidden.contains(&(mark, None)));
     let names = ledger.name_labels(is_wanted);
     let Some(taken) = &names.taken else { return };
-    if ledger.format >= since::STABLE_SELECTION {
+    if ledger.has(Feature::StableSelection) {
         hide(ledger, taken);
     }
     let outdated = ledger.roster.hosts().filter(|(_, host)| {
@@ -162,7 +162,7 @@ impl Ledger {
     pub fn name_labels(&self, is_wanted: bool) -> NameLabels {
         NameLabels::of(
             &self.roster,
-            self.format >= since::DAILY_USE && is_wanted,
+            self.has(Feature::DailyUse) && is_wanted,
             self.hidden_names.clone(),
         )
     }

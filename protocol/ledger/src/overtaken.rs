@@ -5,7 +5,7 @@ use crate::{
     incident::{Incident, Notice, NotificationKind},
 };
 use protocol_records::{DeliveryStatus, Trigger};
-use protocol_types::since;
+use protocol_types::feature::Feature;
 
 /// The later incidents about the same problem, if this is an all-clear.
 pub fn later_failures<'a>(
@@ -37,7 +37,7 @@ fn is_same_problem(one: &Trigger, other: &Trigger) -> bool {
 
 /// Whether its notifier has reported such an incident, and so will report the end of that one.
 pub fn has_later_call(ledger: &Ledger, incident: &Incident, notice: &Notice) -> bool {
-    ledger.format >= since::TRUE_MESSAGES
+    ledger.has(Feature::TrueMessages)
         && later_failures(ledger, incident, notice).flat_map(|it| &it.notices).any(|it| {
             it.news.is_call()
                 && it.notifier == notice.notifier

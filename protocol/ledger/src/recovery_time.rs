@@ -2,7 +2,7 @@
 
 use crate::{Ledger, incident::Incident};
 use protocol_documents::spec::ProbeSpec;
-use protocol_types::since;
+use protocol_types::feature::Feature;
 use std::time::Duration;
 
 /// By default, Prometheus scrapes and evaluates once a minute, and Alertmanager sends an end up to five minutes later.
@@ -28,7 +28,7 @@ impl Ledger {
             )
         };
         let waits =
-            self.format() >= since::DAILY_USE && !usual.is_zero() && awaits_sender() == Some(true);
+            self.has(Feature::DailyUse) && !usual.is_zero() && awaits_sender() == Some(true);
         if waits { ALERT_ENDS_WITHIN } else { usual }
     }
 }

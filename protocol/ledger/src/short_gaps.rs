@@ -3,7 +3,8 @@
 //! Its incident opens at once, and runbooks act at once. Only the message about a silence without a runbook waits.
 
 use crate::{Ledger, incident::Incident, recent_repairs::HOUR, repair_results::RECURRING_AT};
-use protocol_types::{since, time::Timestamp};
+use protocol_types::feature::Feature;
+use protocol_types::time::Timestamp;
 use std::time::Duration;
 
 const GAP_MAX: Duration = Duration::from_secs(15);
@@ -32,7 +33,7 @@ impl Ledger {
     }
 
     fn may_be_gap(&self, incident: &Incident) -> bool {
-        self.format >= since::PROTECTION
+        self.has(Feature::Protection)
             && incident.plan.is_none()
             && incident.trigger.is_silence()
             && !incident.trigger.is_shutdown()

@@ -6,13 +6,13 @@
 
 use crate::{Ledger, apply::formats, canary, package_holds::HoldStore};
 use protocol_records::updates::Trials;
+use protocol_types::feature::Feature;
 use protocol_types::{
-    format::{Feature, Format},
+    format::Format,
     id::{Name, PeerId},
     numbered,
     recurrence::Recurrence,
     risk::RiskId,
-    since,
     time::Timestamp,
 };
 use serde::{
@@ -27,7 +27,7 @@ macro_rules! stored {
     (
         always { $($field:ident)+ }
         since_format_6 { $($sixth:ident)+ }
-        numbered { $($number:literal => $name:ident: $type:ty, since $since:expr;)+ }
+        numbered { $($number:literal => $name:ident: $type:ty, since $since:ident;)+ }
     ) => {
         numbered! {
             struct NumberedFields { $($number => $name: $type, since $since;)+ }
@@ -75,25 +75,25 @@ stored! {
         repair_results pauses replacements correction format_6_index history_growth remote_operators renames
     }
     numbered {
-        1 => hold_store: HoldStore, since since::ESCAPES;
-        2 => local_starts: BTreeMap<PeerId, (u64, u64)>, since since::LOCAL_STARTS;
-        3 => lost_votes: Option<(u32, Timestamp)>, since since::PROTECTION;
-        4 => cut_off: Option<crate::storm_brake::CutOff>, since since::PROTECTION;
-        5 => undo_questions: crate::shared_undos::Questions, since since::SHARED_CHANGES;
-        6 => trials: Trials, since since::LASTING_GUARDS;
-        7 => upgraded_from: Option<Format>, since since::STABLE_SELECTION;
-        8 => hidden_names: crate::name_labels::HiddenNames, since since::STABLE_SELECTION;
-        9 => paused_at: BTreeMap<PeerId, Timestamp>, since since::TRUE_MESSAGES;
-        10 => approval_uses: BTreeMap<PeerId, Vec<crate::standing_approvals::Use>>, since since::HEALING;
-        11 => recurrences: BTreeMap<(Name, PeerId), Recurrence>, since since::HEALING;
-        12 => said_risks: BTreeMap<(PeerId, RiskId), bool>, since since::RISKS;
-        13 => week_began_at: Option<Timestamp>, since since::RISKS;
+        1 => hold_store: HoldStore, since Escapes;
+        2 => local_starts: BTreeMap<PeerId, (u64, u64)>, since LocalStarts;
+        3 => lost_votes: Option<(u32, Timestamp)>, since Protection;
+        4 => cut_off: Option<crate::storm_brake::CutOff>, since Protection;
+        5 => undo_questions: crate::shared_undos::Questions, since SharedChanges;
+        6 => trials: Trials, since LastingGuards;
+        7 => upgraded_from: Option<Format>, since StableSelection;
+        8 => hidden_names: crate::name_labels::HiddenNames, since StableSelection;
+        9 => paused_at: BTreeMap<PeerId, Timestamp>, since TrueMessages;
+        10 => approval_uses: BTreeMap<PeerId, Vec<crate::standing_approvals::Use>>, since Healing;
+        11 => recurrences: BTreeMap<(Name, PeerId), Recurrence>, since Healing;
+        12 => said_risks: BTreeMap<(PeerId, RiskId), bool>, since Risks;
+        13 => week_began_at: Option<Timestamp>, since Risks;
     }
 }
 
 /// Whether a snapshot has the fields of format 6, and the numbered ones.
 fn parts_of(format: Format) -> (bool, bool) {
-    (format.has(Feature::SnapshotOfFormat6), format >= since::ESCAPES)
+    (format.has(Feature::SnapshotOfFormat6), format.has(Feature::Escapes))
 }
 
 fn next<'de, A: SeqAccess<'de>, T: Deserialize<'de>>(fields: &mut A) -> Result<T, A::Error> {

@@ -2,7 +2,8 @@
 
 use crate::{Ledger, incident::Subject};
 use protocol_records::{Record, Trigger, trust_document::TrustDocument};
-use protocol_types::{id::PeerId, since, time::Timestamp};
+use protocol_types::feature::Feature;
+use protocol_types::{id::PeerId, time::Timestamp};
 
 /// The mesh survives the loss of fewer voters than it once did.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,7 +30,7 @@ pub(crate) fn votes_before(ledger: &Ledger, record: &Record) -> Option<u32> {
             | Record::PeerLeft { .. }
             | Record::PeerReplaced { .. }
     );
-    (can_change && ledger.format >= since::PROTECTION).then(|| ledger.votes())
+    (can_change && ledger.has(Feature::Protection)).then(|| ledger.votes())
 }
 
 pub(crate) fn remember_lost_votes(ledger: &mut Ledger, before: u32, at: Timestamp) {

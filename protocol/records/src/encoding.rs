@@ -3,6 +3,7 @@
 //! The records and fields of format 7 and later are [escaped](protocol_types::escaped).
 
 use crate::Record;
+use protocol_types::feature::Feature;
 use protocol_types::{
     escaped::{self, Escaped},
     format::Format,
@@ -11,16 +12,15 @@ use protocol_types::{
     numbered::{Numbered, is_default},
     refusal::Refusal,
     shared_change::EditId,
-    since,
 };
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::VariantAccess};
 
 numbered! {
     /// The fields that follow the other bytes of their record.
     struct Extension {
-        1 => is_for_undo: bool, since since::RELEASES;
-        2 => edit: Option<EditId>, since since::SHARED_CHANGES;
-        3 => claim: Option<RepairClaim>, since since::HEALING;
+        1 => is_for_undo: bool, since Releases;
+        2 => edit: Option<EditId>, since SharedChanges;
+        3 => claim: Option<RepairClaim>, since Healing;
     }
 }
 
@@ -65,15 +65,15 @@ impl Record {
         let first = if let Self::StartedLocally(start) = self {
             start.since()
         } else if let Self::PackagesHeld(_) = self {
-            since::SHARED_CHANGES
+            Feature::SharedChanges.since()
         } else if let Self::UpdateProgressed(_) = self {
-            since::LASTING_GUARDS
+            Feature::LastingGuards.since()
         } else if let Self::Announced(_) = self {
-            since::RISKS
+            Feature::Risks.since()
         } else {
             Some(self.extension()).filter(|it| !is_default(it))?.since()
         };
-        Some(first.max(since::ESCAPES))
+        Some(first.max(Feature::Escapes.since()))
     }
 
     pub fn is_escaped(&self) -> bool {

@@ -3,7 +3,7 @@
 use crate::attempt_report::AttemptReport;
 use protocol_types::{
     id::{IncidentId, Name},
-    numbered, since,
+    numbered,
     time::Timestamp,
 };
 
@@ -14,16 +14,16 @@ numbered! {
     /// The host keeps it on its disk from before the start until the log has it.
     pub struct LocalStart {
         /// The generation of the agent, and its count of such starts. It only rises.
-        1 => number: (u64, u64), since since::LOCAL_STARTS;
-        2 => check: Option<Name>, since since::LOCAL_STARTS;
+        1 => number: (u64, u64), since LocalStarts;
+        2 => check: Option<Name>, since LocalStarts;
         /// Since when the check had failed.
-        3 => since: Timestamp, since since::LOCAL_STARTS;
-        4 => summary: String, since since::LOCAL_STARTS;
-        5 => started_at: Timestamp, since since::LOCAL_STARTS;
+        3 => since: Timestamp, since LocalStarts;
+        4 => summary: String, since LocalStarts;
+        5 => started_at: Timestamp, since LocalStarts;
         /// `None` while the step runs.
-        6 => report: Option<AttemptReport>, since since::LOCAL_STARTS;
+        6 => report: Option<AttemptReport>, since LocalStarts;
         /// Whether the check has passed afterward.
-        7 => is_solved: bool, since since::LOCAL_STARTS;
+        7 => is_solved: bool, since LocalStarts;
     }
 }
 

@@ -4,7 +4,6 @@ use protocol_types::{
     id::PeerId,
     numbered,
     shared_change::{EditId, Packages},
-    since,
     time::Timestamp,
 };
 use serde::{Deserialize, Serialize};
@@ -20,12 +19,12 @@ pub type Unloaded = BTreeSet<(String, String)>;
 
 numbered! {
     pub struct Trial {
-        1 => packages: Packages, since since::LASTING_GUARDS;
-        2 => services: BTreeSet<String>, since since::LASTING_GUARDS;
-        3 => has_passed: bool, since since::LASTING_GUARDS;
-        4 => unloaded: Unloaded, since since::LASTING_GUARDS;
-        5 => since: Timestamp, since since::LASTING_GUARDS;
-        6 => until: Timestamp, since since::LASTING_GUARDS;
+        1 => packages: Packages, since LastingGuards;
+        2 => services: BTreeSet<String>, since LastingGuards;
+        3 => has_passed: bool, since LastingGuards;
+        4 => unloaded: Unloaded, since LastingGuards;
+        5 => since: Timestamp, since LastingGuards;
+        6 => until: Timestamp, since LastingGuards;
     }
 }
 
@@ -43,26 +42,26 @@ pub enum HoldStage {
 
 numbered! {
     pub struct HoldReview {
-        1 => stage: HoldStage, since since::LASTING_GUARDS;
-        2 => reminded_at: Timestamp, since since::LASTING_GUARDS;
+        1 => stage: HoldStage, since LastingGuards;
+        2 => reminded_at: Timestamp, since LastingGuards;
     }
 }
 
 numbered! {
     /// `None` as a value ends that trial or hold.
     pub struct UpdateProgress {
-        1 => trial: Option<((PeerId, EditId), Option<Trial>)>, since since::LASTING_GUARDS;
+        1 => trial: Option<((PeerId, EditId), Option<Trial>)>, since LastingGuards;
         /// With the number of the hold.
-        2 => review: Option<(u64, Option<HoldReview>)>, since since::LASTING_GUARDS;
+        2 => review: Option<(u64, Option<HoldReview>)>, since LastingGuards;
     }
 }
 
 numbered! {
     /// These versions have caused an incident, so similar hosts leave them out.
     pub struct BadPackages {
-        1 => incident: u64, since since::SHARED_CHANGES;
+        1 => incident: u64, since SharedChanges;
         /// Empty if they have cut off the whole host.
-        2 => service: String, since since::SHARED_CHANGES;
-        3 => packages: Packages, since since::SHARED_CHANGES;
+        2 => service: String, since SharedChanges;
+        3 => packages: Packages, since SharedChanges;
     }
 }

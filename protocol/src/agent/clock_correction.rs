@@ -3,10 +3,7 @@
 use super::{Agent, Output, Proposal, log_clock::LogClock};
 use crate::{
     record::Record,
-    types::{
-        format::Feature,
-        time::{Now, Timestamp},
-    },
+    types::time::{Now, Timestamp},
 };
 use std::time::Duration;
 
@@ -29,7 +26,6 @@ impl Agent {
         if by > AHEAD_MAX
             && self.is_clock_confirmed
             && now.wall >= PLAUSIBLE_FROM
-            && ledger.has(Feature::ClockCorrection)
             && ledger.open_incidents().all(|incident| incident.in_flight().is_none())
         {
             let record = Record::ClockCorrected { by };

@@ -62,7 +62,6 @@ pub mod shared_replica;
 mod signed_documents;
 pub mod simulation;
 mod start_rules;
-mod summary_wording;
 pub mod surgeon_script;
 mod undo_rules;
 pub mod voters;
@@ -114,6 +113,8 @@ pub struct Agent {
     local: local_repair::LocalRepairs,
     local_starts: local_starts::LocalStarts,
     alarm_notices: alarms::state::AlarmNotices,
+    /// When to look for hosts of an old release next. `None` while the mesh has none.
+    old_hosts_due: Option<Duration>,
     notes: notes::Notes,
     protection: protection::watch::ProtectionWatch,
     facts: BTreeMap<String, String>,
@@ -179,6 +180,7 @@ impl Agent {
             local: local_repair::LocalRepairs::default(),
             local_starts: local_starts::LocalStarts::default(),
             alarm_notices: BTreeMap::new(),
+            old_hosts_due: None,
             notes: notes::Notes::default(),
             protection: Default::default(),
             facts: BTreeMap::new(),
@@ -308,9 +310,7 @@ impl Agent {
                 self.check_observed(now, &check, observation)
             }
             Input::ServiceEnded { check, is_crash } => {
-                if self.context.ledger.has(crate::types::format::Feature::ServiceEvents) {
-                    self.checks.service_ended(&check, is_crash, now.mono);
-                }
+                self.checks.service_ended(&check, is_crash, now.mono);
             }
             Input::ReportReceived(report) => self.context.view.hear(&self.context.ledger, report),
             Input::Liveness { peer, alive } => {

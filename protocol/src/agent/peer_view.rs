@@ -5,7 +5,6 @@ use crate::{
     agent::{
         paths::facts::{self, Path},
         shared_replica::Verified,
-        summary_wording,
     },
     ledger::Ledger,
     types::{
@@ -54,7 +53,7 @@ impl View {
         }
         let member = ledger.roster().member(signed.report.peer);
         if member.is_some_and(|member| signed.is_by(&member.info().public_key)) {
-            self.open(Arc::new(signed.report), Some(ledger));
+            self.open(Arc::new(signed.report));
         } else {
             self.dropped += 1;
         }
@@ -68,7 +67,7 @@ impl View {
         }
         let member = ledger.roster().member(report.peer);
         if member.is_some_and(|member| verified.is_by(&member.info().public_key)) {
-            self.open(Arc::clone(report), Some(ledger));
+            self.open(Arc::clone(report));
         } else {
             self.dropped += 1;
         }
@@ -95,13 +94,9 @@ impl View {
         self.unheard.remove(&peer);
     }
 
-    fn open(&mut self, mut report: Arc<Report>, ledger: Option<&Ledger>) {
+    fn open(&mut self, mut report: Arc<Report>) {
         match ReportDetails::take_from(&mut report) {
-            Ok(details) => {
-                let details =
-                    details.unwrap_or_else(|| summary_wording::of_report(&report, ledger));
-                self.keep(report, details);
-            }
+            Ok(details) => self.keep(report, details.unwrap_or_default()),
             Err(_malformed) => self.dropped += 1,
         }
     }

@@ -3,15 +3,14 @@
 
 use super::context::AgentContext;
 use crate::{
-    agent::summary_wording,
     codec,
     document::spec::ProbeSpec,
     types::{
-        health_report::{CHECKS_OMITTED, CheckState, Report},
+        alert::EXPIRED,
+        health_report::{CHECKS_OMITTED, CheckState, Report, STARTING},
         id::Name,
         numbered::{Numbered, is_default},
         report::ReportDetails,
-        since,
         verdict::Verdict,
     },
 };
@@ -23,21 +22,23 @@ const BYTES_MAX: usize = 32 << 10;
 /// Room for the fact about the omitted checks, and for longer lengths.
 const SPARE_BYTES: usize = 64;
 
+/// In a report without details, the previous release takes these words for a state.
+fn suggests_details(state: &CheckState) -> bool {
+    (state.verdict == Verdict::Unknown && state.summary.starts_with(STARTING))
+        || (state.verdict == Verdict::Pass && state.summary == EXPIRED)
+}
+
 impl AgentContext {
     /// The report as all hosts of the mesh can read it.
-    pub(super) fn for_sending(&self, mut report: Report, mut details: ReportDetails) -> Report {
+    pub(super) fn for_sending(&self, report: Report, mut details: ReportDetails) -> Report {
         let format = self.ledger.format();
-        if format < since::CHECK_DETAILS {
-            summary_wording::escape(&mut report, &details);
-            return self.shortened(report, &details);
-        }
         let mut report = self.shortened(report, &details);
         details.checks.retain(|name, check| {
             *check = std::mem::take(check).limited_to(format);
             report.checks.contains_key(name) && !is_default(check)
         });
         let details = details.limited_to(format);
-        if !is_default(&details) || summary_wording::suggests_details(&report) {
+        if !is_default(&details) || report.checks.values().any(suggests_details) {
             details.put_into(&mut report);
         }
         report
@@ -46,10 +47,9 @@ impl AgentContext {
     /// Keeps as many verdicts as fit, the most important ones first. Summaries get the space that is
     /// left, in the same order.
     fn shortened(&self, mut report: Report, details: &ReportDetails) -> Report {
-        let has_details = self.ledger.format() >= since::CHECK_DETAILS;
         // Details are sent in Base64.
         let bytes_of_details = |name: &Name| {
-            let sent = details.checks.get_key_value(name).filter(|_| has_details);
+            let sent = details.checks.get_key_value(name);
             sent.map_or(0, |check| codec::encode(&check).len() * 4 / 3)
         };
         let added: usize = details.checks.keys().map(bytes_of_details).sum();
@@ -73,13 +73,7 @@ impl AgentContext {
         let mut take = |bytes: usize| room.checked_sub(bytes).map(|left| room = left).is_some();
         let (mut summaries, all) = (Vec::new(), checks.len());
         for (name, mut state) in checks {
-            // Without details, the beginning of this summary is part of the verdict.
-            let is_starting = details.checks.get(&name).is_some_and(|check| check.is_starting);
-            let summary = if is_starting && !has_details {
-                String::new()
-            } else {
-                std::mem::take(&mut state.summary)
-            };
+            let summary = std::mem::take(&mut state.summary);
             if take(codec::encode(&(&name, &state)).len() + bytes_of_details(&name)) {
                 summaries.push((name.clone(), summary));
                 report.checks.insert(name, state);

@@ -12,14 +12,12 @@ use crate::{
         document_key::{DocumentKey, DocumentKind},
         healing::{LeftDown, RepairClaim, RepairKind},
         report::SharedCause,
-        since,
     },
 };
 
 /// `None` if no standing approval could cover the next step of this incident.
 pub fn repair_claim(context: &AgentContext, incident: &Incident) -> Option<RepairClaim> {
-    let is_possible = context.ledger.format() >= since::HEALING && incident.ladder().is_none();
-    incident.needs_approval().filter(|_| is_possible)?;
+    incident.needs_approval().filter(|_| incident.ladder().is_none())?;
     let (step, details) = (incident.next_step()?, context.details_of(incident));
     let repair = repair_kind(step)?;
     let (is_wanted, service) = match (repair, &details.shared_cause) {

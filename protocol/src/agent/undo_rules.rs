@@ -16,7 +16,6 @@ use crate::{
         id::{Labels, Name, PeerId},
         refusal::Refusal,
         report::Server,
-        since,
         time::{Now, Timestamp},
         verdict::Verdict,
     },
@@ -58,8 +57,7 @@ impl AgentContext {
             || incident.approved.contains_key(&step);
         let (next, details) =
             (incident.next_step().filter(|_| !was_asked)?, self.details_of(incident));
-        let lacks_undo =
-            next.is_undo() && self.ledger.format() >= since::CHANGES && !details.can_undo;
+        let lacks_undo = next.is_undo() && !details.can_undo;
         let needs_target = is_for_backend(next) || (next.is_restart() && details.fails_visitors);
         // A new agent can report its lost step before the first result of the check.
         let lacks_result = is_for_backend(next)
@@ -168,25 +166,5 @@ impl Agent {
             explain: format!("hearten incident explain {id}"),
         };
         self.notes.add_for(told, context, now, &content.problem, &content);
-    }
-
-    /// A test runs a program, and a person who has paused the host is still at work.
-    pub fn may_test_edits(&self, now: Now) -> bool {
-        let (me, at) = (self.info().id, self.log_now(now));
-        !self.context.policy.observe_only && self.ledger().pauses_of(me, at).next().is_none()
-    }
-
-    pub fn warn_of_invalid_edit(&mut self, now: Now, warning: &str) {
-        let host = &self.context.info.name;
-        let content = Content {
-            number: 0,
-            news: NotificationKind::Recurring,
-            about: "invalid-edit",
-            problem: format!("{host}/invalid-edit"),
-            title: format!("{host}: a service would not start again"),
-            text: format!("{host}: {warning} To see the edit, run `hearten changes` there."),
-            explain: "hearten changes".to_owned(),
-        };
-        self.notes.add(&self.context, now, warning, &content);
     }
 }

@@ -180,6 +180,11 @@ pub(super) fn rule(
     if let Some(refusal) = ledger.silenced(incident, at) {
         return Some(refusal);
     }
+    if let Err(refusal) = ledger.check_old_hosts(incident)
+        && incident.held.as_ref() == Some(&refusal)
+    {
+        return Some(refusal);
+    }
     // While an approval is pending, only the approval matters, even if workers have fallen silent
     // since.
     if let Some(asked) = incident.asked.filter(|asked| asked.step == incident.next_step_index)

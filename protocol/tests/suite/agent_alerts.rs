@@ -29,13 +29,11 @@ fn ends(driver: &mut Driver, labels: &[(&str, &str)]) {
     driver.write(Record::AlertEventsReceived { words }).expect("it is taken");
 }
 
-/// Returns the peer and the check of every incident, in order.
+/// Returns the peer and the check of every incident about a check, in order.
 fn opened(driver: &Driver) -> Vec<(u64, String)> {
     let incidents = driver.ledger.incidents().values();
     incidents
-        .map(|incident| {
-            (incident.peer.bits(), incident.trigger.check().expect("a check fails").to_string())
-        })
+        .filter_map(|incident| Some((incident.peer.bits(), incident.trigger.check()?.to_string())))
         .collect()
 }
 

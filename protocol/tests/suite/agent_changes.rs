@@ -54,7 +54,7 @@ step = [{ name = "undo", run = ["hearten", "repair", "undo"], approve = { within
 "#;
 
 fn mesh() -> Driver {
-    let mut driver = Driver::newest(3, &format!("{DOCUMENTS}{}", notifier("ops", "")));
+    let mut driver = Driver::with(3, &format!("{DOCUMENTS}{}", notifier("ops", "")));
     driver.effects.insert("start".to_owned(), Effect::Fails);
     driver.pass(15_000);
     driver
@@ -313,7 +313,7 @@ fn repairs_of_different_items_do_not_recur_together() {
     let documents = "[[check]]\nname = 'units'\nunit = '*'\nevery = '5s'\n[[runbook]]\nname = 'units'\n\
         on = { check = 'units' }\nstep = [{ name = 'start', run = 'true' }]\n";
     for (items, warnings) in [(["a", "b", "c"], 0), (["a", "a", "a"], 1)] {
-        let mut driver = Driver::newest(3, &format!("{documents}{}", notifier("ops", "")));
+        let mut driver = Driver::with(3, &format!("{documents}{}", notifier("ops", "")));
         driver.effects.insert("start".to_owned(), Effect::InVain);
         let all = protocol::agent::Observation::Items(["a", "b", "c"].map(str::to_owned).into());
         driver.host(2).observations.insert("units".to_owned(), all);
@@ -395,7 +395,7 @@ fn freeze_does_not_delay_the_message_about_a_site() {
 fn user_of_a_server_waits_for_its_message_but_not_for_ever() {
     for (effect, expected) in [(Effect::InVain, "web-3"), (Effect::Hangs, "web-2")] {
         let patient = DOCUMENTS.replace("name = \"start\",", "name = \"start\", timeout = \"1h\",");
-        let mut driver = Driver::newest(3, &(patient + &notifier("ops", "")));
+        let mut driver = Driver::with(3, &(patient + &notifier("ops", "")));
         driver.effects.insert("start".to_owned(), effect);
         driver.pass(15_000);
         let details = CheckDetails { ports: [5432].into(), ..CheckDetails::default() };

@@ -30,6 +30,7 @@ cooldown = "0s"
 name = "nothing"
 run = "true"
 timeout = "1s"
+settle = "0s"
 
 [[runbook]]
 name = "mend-host"

@@ -18,7 +18,7 @@ fn mesh(more: &str) -> Driver {
     let hosts = (7..=11)
         .map(|n| format!("[[host]]\nname = 'web-{n}'\nlabels = {{ site = '{}' }}\n", site(n)));
     let mut driver =
-        Driver::newest(15, &format!("{more}\n{DOCUMENTS}\n{}", String::from_iter(hosts)));
+        Driver::with(15, &format!("{more}\n{DOCUMENTS}\n{}", String::from_iter(hosts)));
     driver.effects.insert("power".to_owned(), Effect::InVain);
     driver.pass(5_000);
     driver

@@ -357,7 +357,8 @@ fn neighbors_try_a_step_one_at_a_time_and_only_once_each() {
 
 #[test]
 fn next_neighbor_waits_until_the_dead_one_can_no_longer_act() {
-    let mut driver = mesh(&documents(""), &[]);
+    // The host and its neighbor are a whole zone.
+    let mut driver = mesh(&(documents("") + "[mesh]\nstorm_calm = '1m'\n"), &[]);
     // The step hangs and its worker dies.
     driver.effects.remove("power off");
     driver.kill(5);
@@ -448,7 +449,7 @@ fn freeze_during_fencing_prevents_the_takeover() {
 
 #[test]
 fn power_switch_that_takes_minutes_is_reported_once() {
-    let mut driver = Driver::newest(5, &(facts(5) + &documents("").replace("10s", "15m")));
+    let mut driver = Driver::with(5, &(facts(5) + &documents("").replace("10s", "15m")));
     driver.pass(2_000);
     driver.kill(5);
     driver.until("it switches", |it| steps(it) == ["power off"]);

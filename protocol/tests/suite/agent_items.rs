@@ -58,7 +58,7 @@ fn repaired(driver: &Driver) -> Vec<String> {
 }
 
 fn running() -> Driver {
-    let mut driver = Driver::newest(3, DOCUMENTS);
+    let mut driver = Driver::with(3, DOCUMENTS);
     driver.effects.insert("restart".to_owned(), Effect::InVain);
     lists(&mut driver, &["a.service", "b@1.service"]);
     driver

@@ -6,6 +6,7 @@ use crate::common::{
     driver::{Driver, Effect},
     id, info, next_revision,
 };
+use protocol::types::format::Format;
 use protocol::{
     agent::Output,
     document::{bundle::Source, parse::parse},
@@ -38,11 +39,11 @@ fn shop_with(change: impl Fn(String) -> String) -> Driver {
         peer.labels.insert("env".to_owned(), "shop".to_owned());
         peer.labels.insert("tier".to_owned(), if n <= 2 { "web" } else { "db" }.to_owned());
         peer.generation += 1;
-        mesh.done(n, Record::PeerStarted { peer });
+        mesh.done(n, Record::PeerStarted { peer: crate::common::signed_in(peer, Format::NEWEST) });
     }
     // The checks run every second to keep the test short.
     let text = ESCALATOR.replace("every   = \"5m\"\n", "");
-    // Ladders also work in older formats, where no step replaces a host.
+    // The driver joins no new hosts.
     let text = text.replace("replaces_host = true", "");
     let text = text.replace("[[check]]", "[[check]]\nevery = \"1s\"");
     mesh.documents(&change(text)).expect("the shipped document is valid");

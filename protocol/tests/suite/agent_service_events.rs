@@ -14,7 +14,7 @@ fn documents(keys: &str) -> String {
 }
 
 fn passing(keys: &str) -> Driver {
-    let mut driver = Driver::newest(3, &documents(keys));
+    let mut driver = Driver::with(3, &documents(keys));
     driver.pass(5_000);
     driver
 }
@@ -129,13 +129,4 @@ fn refused_connection_is_tried_again_soon() {
         driver.host(2).observations.insert("web".to_owned(), Observation::Refusal);
         assert_eq!(incidents_after(&mut driver, 33_000), expected, "{keys}");
     }
-}
-
-#[test]
-fn older_format_only_polls() {
-    let mut driver = Driver::with(3, &documents(""));
-    driver.pass(5_000);
-    ends(&mut driver, true);
-    assert_eq!(incidents_after(&mut driver, 50_000), 0);
-    assert_eq!(incidents_after(&mut driver, 10_000), 1);
 }

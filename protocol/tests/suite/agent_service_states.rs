@@ -66,7 +66,7 @@ fn messages(driver: &Driver) -> usize {
 }
 
 fn mesh_wide() -> Driver {
-    let mut driver = Driver::newest(3, &format!("{MESH_WIDE}{NOTIFIER}"));
+    let mut driver = Driver::with(3, &format!("{MESH_WIDE}{NOTIFIER}"));
     for (check, item) in [("runs", "nginx.service"), ("sites", "http://shop/")] {
         driver
             .host(2)
@@ -82,7 +82,7 @@ fn mesh_wide() -> Driver {
 
 #[test]
 fn stop_shows_at_once_is_reported_after_ten_minutes_and_is_never_undone() {
-    let mut driver = Driver::newest(3, &format!("{WRITTEN}{NOTIFIER}"));
+    let mut driver = Driver::with(3, &format!("{WRITTEN}{NOTIFIER}"));
     driver.pass(10_000);
     finds(&mut driver, "web", ServiceStatus::Stopped);
     driver.pass(7_000);
@@ -95,7 +95,7 @@ fn stop_shows_at_once_is_reported_after_ten_minutes_and_is_never_undone() {
 
 #[test]
 fn crash_of_the_same_service_is_repaired() {
-    let mut driver = Driver::newest(3, &format!("{WRITTEN}{NOTIFIER}"));
+    let mut driver = Driver::with(3, &format!("{WRITTEN}{NOTIFIER}"));
     driver.pass(10_000);
     finds(&mut driver, "web", ServiceStatus::Crashed);
     driver.until("a step", |driver| steps(driver) == 1);
@@ -178,7 +178,7 @@ fn start_program_is_tried_again_only_while_a_person_is_asked() {
             "[[check]]\nname = 'shop'\nprocess = 'shop'\nevery = '5s'\n\
              [[runbook]]\nname = 'shop'\non.check = 'shop'\nstep = [{{ name = 'start', {run} }}{question}]\n{NOTIFIER}"
         );
-        let mut driver = Driver::newest(3, &documents);
+        let mut driver = Driver::with(3, &documents);
         driver.effects.insert("start".to_owned(), Effect::Fails);
         driver.pass(15_000);
         driver.host(2).findings.insert("shop".to_owned(), protocol::types::verdict::Verdict::Fail);

@@ -156,7 +156,9 @@ fn worst_alert_sets_the_severity_and_a_later_alert_can_raise_it() {
     let elsewhere = [("device", "sdb"), ("severity", "critical"), ("host", "web-9")];
     fires(&mut driver, &elsewhere);
     driver.pass(5_000);
-    assert_eq!(told(&driver), [], "another host's makes it no worse");
+    let [unknown] = driver.messages()[..] else { panic!("another host's makes it no worse") };
+    assert!(unknown.contains("names no known host"), "{unknown}");
+    driver.outputs.clear();
     fires(&mut driver, &[("device", "sda"), ("severity", "page")]);
     driver.until("told", |driver| called(driver, "chat") == 1);
     assert_eq!(messages(&driver)[0].title, "critical sda||");
@@ -164,7 +166,7 @@ fn worst_alert_sets_the_severity_and_a_later_alert_can_raise_it() {
     for severity in ["warning", "page"] {
         ends(&mut driver, &[("device", "sda"), ("severity", severity)]);
     }
-    driver.until("over", |driver| state(driver) == Some(IncidentState::Resolved));
+    driver.until_state(1, IncidentState::Resolved);
     driver.pass(2_000);
     let last = messages(&driver).pop().expect("a message");
     assert_eq!((last.news, last.title.as_str()), (NotificationKind::Resolved, "critical sda||"));

@@ -38,7 +38,7 @@ fn silences(driver: &Driver) -> usize {
 
 /// Thirty hosts, ten in each zone. The hosts of zone `a` (3, 6, …, 30) are one rack.
 fn thirty() -> Driver {
-    let mut driver = Driver::of(30);
+    let mut driver = Driver::with(30, &format!("{DOCUMENTS}[mesh]\nstorm_calm = '5m'\n"));
     driver.effects.insert("power".to_owned(), Effect::InVain);
     driver.pass(2_000);
     driver
@@ -291,7 +291,7 @@ fn overloaded(mut driver: Driver, probes_at_once: usize) -> Driver {
 #[test]
 #[ignore = "slow"]
 fn overloaded_leader_finds_no_storm_and_repairs_the_silent_host() {
-    for driver in [Driver::of(40), Driver::of(130), Driver::newest(130, DOCUMENTS)] {
+    for driver in [Driver::of(40), Driver::of(130), Driver::with(130, DOCUMENTS)] {
         let mut driver = overloaded(driver, 8);
         driver.until("it has decided", |driver| {
             storm(driver).is_some() || !driver.executed().is_empty()
@@ -328,7 +328,7 @@ fn confirmed_silences_end_the_rechecks_and_all_missing_hosts_are_named() {
 #[test]
 #[ignore = "slow"]
 fn smallest_mesh_with_uplinks_is_only_sampled() {
-    let mut driver = overloaded(Driver::newest(129, DOCUMENTS), usize::MAX);
+    let mut driver = overloaded(Driver::with(129, DOCUMENTS), usize::MAX);
     driver.until("executed", |driver| !driver.executed().is_empty());
     let probes = driver.count(|output| matches!(output, Output::Probe { .. }));
     assert!((64..80).contains(&probes), "{probes} probes");

@@ -45,7 +45,7 @@ fn read(driver: &Driver, subject: &str) -> Vec<String> {
 /// The titles of the alarm and the all-clear, for a check that fails with this result.
 fn titles(keys: &str, result: &str) -> Vec<String> {
     let check = format!("[[check]]\nname = 'own'\n{keys}\nevery = '1s'\n");
-    let mut driver = Driver::newest(3, &format!("{check}{}", notifier("ops", "")));
+    let mut driver = Driver::with(3, &format!("{check}{}", notifier("ops", "")));
     driver.host(2).summaries.insert("own".to_owned(), result.to_owned());
     for verdict in [Verdict::Pass, Verdict::Fail, Verdict::Pass] {
         driver.host(2).verdict = verdict;
@@ -135,7 +135,7 @@ fn notification_says_what_was_tried_and_why_it_did_not_help() {
                  \"reinstall\" ran, but the problem remained. No step is left. ({id})"
             ),
             format!(
-                "web-2: check \"web\" passes again; step \"reinstall\" had not helped in time. The incident lasted 1s. ({id})"
+                "web-2: check \"web\" passes again; step \"reinstall\" had not helped in time. The incident lasted 1m1s. ({id})"
             ),
         ]
     );

@@ -12,7 +12,7 @@ fn mesh(hosts: u64, from: &str) -> Driver {
         "[[check]]\nname = 'site'\nhttp = 'http://site/'\nevery = '1s'\nfrom = {{ {from} }}\n\
          [[runbook]]\nname = 'mend'\non = {{ check = 'site' }}\n[[runbook.step]]\nname = 'restart'\nrun = 'true'\n"
     );
-    let mut driver = Driver::newest(hosts, &documents);
+    let mut driver = Driver::with(hosts, &documents);
     driver.effects.insert("restart".to_owned(), Effect::HealsAll);
     driver.pass(5_000);
     driver

@@ -37,7 +37,7 @@ fn most_witnesses_that_answer_have_to_agree() {
 
 #[test]
 fn silence_that_cannot_be_confirmed_is_reported() {
-    let mut mesh = Driver::newest(5, &documents("unreachable"));
+    let mut mesh = Driver::with(5, &documents("unreachable"));
     mesh.lies = [2, 3, 4].map(|witness| (witness, SelfDegraded)).into();
     mesh.kill(5);
     mesh.until("a message", |mesh| !mesh.messages().is_empty());
@@ -50,7 +50,7 @@ fn silence_that_cannot_be_confirmed_is_reported() {
 #[test]
 fn host_is_probed_again_before_it_is_fenced() {
     for (answers_to, steps) in [(&[][..], 2), (&[1, 2, 3, 4], 1), (&[2, 3, 4], 1)] {
-        let mut mesh = Driver::newest(5, &documents("unreachable"));
+        let mut mesh = Driver::with(5, &documents("unreachable"));
         mesh.effects.insert("wake".to_owned(), Effect::InVain);
         mesh.kill(5);
         mesh.until("the first step runs", |mesh| !mesh.steps().is_empty());
@@ -68,7 +68,7 @@ fn host_is_probed_again_before_it_is_fenced() {
 
 #[test]
 fn runbook_for_a_dead_agent_may_fence_a_host_that_answers() {
-    let mut mesh = Driver::newest(5, &documents("agent-down"));
+    let mut mesh = Driver::with(5, &documents("agent-down"));
     mesh.effects.insert("wake".to_owned(), Effect::InVain);
     mesh.lied_about.insert(5);
     mesh.lies = (1..=4).map(|witness| (witness, Refused)).collect();

@@ -31,7 +31,7 @@ fn runbook(check: &str) -> String {
 }
 
 fn mesh(documents: &str) -> Driver {
-    let mut driver = Driver::newest(3, &format!("{documents}{}", notifier("ops", "repeat = '2m'")));
+    let mut driver = Driver::with(3, &format!("{documents}{}", notifier("ops", "repeat = '2m'")));
     shop_is(&mut driver, ServiceStatus::Serving);
     driver
 }

@@ -12,7 +12,7 @@ use protocol::types::{
 fn mesh(size: u64, more: &str) -> Driver {
     let runbook = "[[runbook]]\nname = 'fix'\non = { check = 'web', verdict = 'warn' }\n\
         [[runbook.step]]\nname = 'restart'\nrun = 'true'\n";
-    let mut mesh = Driver::newest(size, &format!("{WEB}{runbook}{CALL}{more}"));
+    let mut mesh = Driver::with(size, &format!("{WEB}{runbook}{CALL}{more}"));
     mesh.pass(2_000);
     mesh
 }

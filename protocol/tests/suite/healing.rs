@@ -38,7 +38,7 @@ const RESTART: &str = "service = 'app.service', repair = 'restart'";
 fn mesh(approval: &str, [heal, asked]: [Effect; 2]) -> Driver {
     let host = format!("[[host]]\nname = 'web-2'\napprove_always = [{{ {approval} }}]\n");
     let host = if approval.is_empty() { "" } else { &host };
-    let mut driver = Driver::newest(3, &format!("{DOCUMENTS}{host}{}", notifier("ops", "")));
+    let mut driver = Driver::with(3, &format!("{DOCUMENTS}{host}{}", notifier("ops", "")));
     driver.effects.extend(
         [("heal", heal), ("undo", asked), ("anyway", asked)]
             .map(|(name, it)| (name.to_owned(), it)),
@@ -108,7 +108,7 @@ fn loop_gets_a_question_only_if_the_start_would_move_a_file_aside() {
     for (leftover, expected) in
         [("", "No restart is offered"), ("/srv/app.pid", "first moves /srv/app.pid aside")]
     {
-        let mut driver = Driver::newest(3, &format!("{documents}{}", notifier("ops", "")));
+        let mut driver = Driver::with(3, &format!("{documents}{}", notifier("ops", "")));
         driver.effects.insert("heal".to_owned(), Effect::Fails);
         driver.pass(15_000);
         let details = fail(&mut driver, 2);
@@ -121,7 +121,7 @@ fn loop_gets_a_question_only_if_the_start_would_move_a_file_aside() {
 #[test]
 fn others_follow_the_first_host_only_if_its_restart_has_helped() {
     for (heal, expected) in [(Effect::Heals, 3), (Effect::InVain, 1), (Effect::Hangs, 1)] {
-        let mut driver = Driver::newest(3, &format!("{DOCUMENTS}[limits]\nat_once = 9\n"));
+        let mut driver = Driver::with(3, &format!("{DOCUMENTS}[limits]\nat_once = 9\n"));
         driver.effects.insert("heal".to_owned(), heal);
         driver.pass(15_000);
         (1..=3).for_each(|host| _ = fail(&mut driver, host));
@@ -269,7 +269,7 @@ fn with_stopped_database(host: u64) -> Driver {
     let documents = DOCUMENTS.replace("{ name = \"shop\", tcp", check);
     let runbook = "[[runbook]]\nname = 'db'\non = { check = 'db' }\nstep = [{ name = 'start', \
         run = ['hearten', 'repair', 'revive', 'db'], approve = { within = '7d' } }]\n";
-    let mut driver = Driver::newest(3, &format!("{documents}{runbook}{}", notifier("ops", "")));
+    let mut driver = Driver::with(3, &format!("{documents}{runbook}{}", notifier("ops", "")));
     driver.effects.insert("heal".to_owned(), Effect::Fails);
     for other in 1..=3 {
         let verdict = if other == host { Verdict::Warn } else { Verdict::Pass };
@@ -335,7 +335,7 @@ fn account_of_a_repair_names_the_service_and_only_the_steps_that_have_run() {
 #[test]
 fn message_gives_one_reason_for_doing_nothing() {
     let documents = DOCUMENTS.replace(r#""heal"] }"#, r#""start", "app"] }"#);
-    let mut driver = Driver::newest(3, &format!("{documents}{}", notifier("ops", "")));
+    let mut driver = Driver::with(3, &format!("{documents}{}", notifier("ops", "")));
     driver.effects.insert("heal".to_owned(), Effect::Declines);
     driver.pass(15_000);
     fail(&mut driver, 2).restart_of.clear();

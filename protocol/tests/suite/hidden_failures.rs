@@ -17,7 +17,7 @@ fn restarting(check: &str, keys: &str) -> Driver {
     let runbook = format!(
         "[[runbook]]\nname = 'fix'\non = {{ check = 'web' }}\n{keys}\n[[runbook.step]]\nname = 'restart'\nrun = 'true'\n"
     );
-    Driver::newest(3, &format!("{check}{runbook}{CALL}"))
+    Driver::with(3, &format!("{check}{runbook}{CALL}"))
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn report_of_any_size_gets_through_with_its_failures() {
 
 #[test]
 fn missed_job_without_a_check_is_reported() {
-    let mut mesh = Driver::newest(2, &notifier("ops", ""));
+    let mut mesh = Driver::with(2, &notifier("ops", ""));
     jobs::reserve(&mut mesh, "backup", "");
     jobs::ping(&mut mesh, "backup", Signal::Success);
     jobs::wait(&mut mesh, 26 * 3_600);
@@ -85,7 +85,7 @@ fn alert_finds_its_host_by_any_label_or_is_reported() {
         (&[], None),
     ] {
         let check = "[[check]]\nname = 'down'\nalert = { alertname = 'Down' }\n";
-        let mut mesh = Driver::newest(3, &format!("{check}{}", notifier("ops", "")));
+        let mut mesh = Driver::with(3, &format!("{check}{}", notifier("ops", "")));
         for name in ["Down", "Other"] {
             let labels = labels.iter().copied().chain([("alertname", name)]);
             let labels = labels.map(|(key, value)| (key.to_owned(), value.to_owned())).collect();

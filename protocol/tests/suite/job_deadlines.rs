@@ -4,7 +4,7 @@ use crate::common::{
     calls::{notifier, order},
     driver::Driver,
     id,
-    jobs::{declared, job, ping, wait},
+    jobs::{job, ping, wait},
 };
 use protocol::{
     record::operator_command::Action,
@@ -19,7 +19,7 @@ fn job_whose_schedule_has_ended_is_reported() {
     let check =
         "[[check]]\nname = 'work'\njob = 'work'\non_calendar = '@1800000300'\ngrace = '1m'\n";
     let runbook = "[[runbook]]\nname = 'again'\non = { check = 'work' }\nstep = [{ name = 'again', run = 'true' }]\n";
-    let mut driver = Driver::newest(1, &format!("{check}{runbook}{}", notifier("ops", "")));
+    let mut driver = Driver::with(1, &format!("{check}{runbook}{}", notifier("ops", "")));
     driver.now = 1_800_000_000_000;
     wait(&mut driver, 310);
     ping(&mut driver, "work", Signal::Success);
@@ -36,7 +36,7 @@ fn job_whose_schedule_has_ended_is_reported() {
 #[test]
 fn job_that_dies_before_its_pace_is_learned_is_missed() {
     let check = "[[check]]\nname = 'work'\njob = 'work'\nlearned = 'arrivals'\n";
-    let mut driver = Driver::newest(1, &(check.to_owned() + &notifier("ops", "")));
+    let mut driver = Driver::with(1, &(check.to_owned() + &notifier("ops", "")));
     ping(&mut driver, "work", Signal::Success);
     let last = Timestamp::from_millis(driver.now);
     let deadline = driver
@@ -58,7 +58,10 @@ fn job_that_dies_before_its_pace_is_learned_is_missed() {
 
 #[test]
 fn older_format_waits_for_a_learning_job_as_its_release_does() {
-    let mut driver = declared("learned = 'arrivals'");
+    let mut mesh = crate::common::Mesh::of(1);
+    mesh.documents("[[check]]\nname = 'work'\njob = 'work'\nlearned = 'arrivals'\n")
+        .expect("a job");
+    let mut driver = Driver::keeping_format(mesh, 1);
     ping(&mut driver, "work", Signal::Success);
     assert_eq!(
         driver.ledger.whole().expect("it is whole").job_store().deadline(job(&driver)),
@@ -70,7 +73,7 @@ fn older_format_waits_for_a_learning_job_as_its_release_does() {
 fn open_after_removal(keys: &str, host: u64) -> (Driver, usize) {
     let check =
         format!("[[check]]\nname = 'work'\njob = 'work'\nperiod = '1m'\ngrace = '1m'\n{keys}");
-    let mut driver = Driver::newest(4, &format!("{check}\n{}", notifier("ops", "")));
+    let mut driver = Driver::with(4, &format!("{check}\n{}", notifier("ops", "")));
     driver.elect(3);
     wait(&mut driver, 300);
     assert_eq!(driver.incident().peer, id(host));

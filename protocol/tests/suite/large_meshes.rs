@@ -1,6 +1,8 @@
 //! The storm check, the cell and the uplinks of large meshes.
 
+use crate::common::signed_in;
 use crate::common::{Mesh, driver::Driver, id, info, trust};
+use protocol::types::format::Format;
 use protocol::{
     agent::{Agent, AgentConfig, Input, Output, RaftStatus},
     record::{Position, ProbeResult, Record},
@@ -40,7 +42,7 @@ fn host_that_only_one_voter_reaches_is_not_silent() {
 
 fn first_agent(mesh: &Mesh) -> Agent {
     Agent::new(AgentConfig {
-        card: info(1),
+        card: signed_in(info(1), mesh.ledger.format()),
         trust: trust(),
         policy: Default::default(),
         ledger: mesh.ledger.clone(),
@@ -52,10 +54,11 @@ fn first_agent(mesh: &Mesh) -> Agent {
 /// instead of assigning a step, and how many hosts it has probed.
 fn storm_check(is_lost: impl Fn(u64) -> bool) -> (bool, usize) {
     let mut mesh = Mesh::ready(1_000);
+    mesh.upgrade();
     for n in 991..=1_000 {
         let mut peer = info(n);
         peer.labels.insert("zone".to_owned(), "rack".to_owned());
-        mesh.done(n, Record::PeerStarted { peer });
+        mesh.done(n, Record::PeerStarted { peer: signed_in(peer, Format::NEWEST) });
     }
     let (mut leader, mut probed, mut mono) = (first_agent(&mesh), BTreeSet::new(), Duration::ZERO);
     let mut inputs: VecDeque<Input> =

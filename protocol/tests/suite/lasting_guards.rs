@@ -7,7 +7,7 @@ use crate::{
 use protocol::{
     agent::leader::update_turns::{TurnRequest, UpdateStage},
     ledger::package_holds::{PackageHold, rules::extension_selector},
-    record::operator_command::Action,
+    record::{Record, operator_command::Action, updates::BadPackages},
     types::{format::Format, verdict::Verdict},
 };
 
@@ -62,8 +62,8 @@ fn recovers(driver: &mut Driver) {
 }
 
 /// Host 2 has gone back to the good version.
-fn held(format: Format) -> (Driver, PackageHold) {
-    let mut driver = mesh_in(format, GUARD);
+fn held() -> (Driver, PackageHold) {
+    let mut driver = mesh(GUARD);
     breaks(&mut driver, 2, version("2"));
     recovers(&mut driver);
     let hold = driver.ledger.package_holds(at(driver.now)).next().expect("a hold").clone();
@@ -88,7 +88,7 @@ fn assert_said(driver: &Driver, words: &str, times: usize) {
 
 #[test]
 fn end_of_a_hold_is_announced_and_needs_the_proof_of_its_host() {
-    let (mut driver, hold) = held(Format::NEWEST);
+    let (mut driver, hold) = held();
     let proof = TurnRequest { proven_hold: Some(hold.number), ..Default::default() };
     assert_eq!(after(&mut driver, 49), [true, true]);
     report(&mut driver, 2, proof.clone());
@@ -104,7 +104,7 @@ fn end_of_a_hold_is_announced_and_needs_the_proof_of_its_host() {
 
 #[test]
 fn version_that_fails_again_stays_held() {
-    let (mut driver, _) = held(Format::NEWEST);
+    let (mut driver, _) = held();
     assert_eq!(after(&mut driver, 73), [false, true]);
     breaks(&mut driver, 2, version("2"));
     recovers(&mut driver);
@@ -114,7 +114,7 @@ fn version_that_fails_again_stays_held() {
 
 #[test]
 fn last_host_that_serves_does_not_try_a_held_version() {
-    let (mut driver, _) = held(Format::NEWEST);
+    let (mut driver, _) = held();
     [1, 3, 4].into_iter().for_each(|n| driver.fails(n));
     assert_eq!(after(&mut driver, 97), [true, true]);
     assert_said(&driver, "no similar host serves", 1);
@@ -122,7 +122,7 @@ fn last_host_that_serves_does_not_try_a_held_version() {
 
 #[test]
 fn operator_extends_a_hold() {
-    let (mut driver, hold) = held(Format::NEWEST);
+    let (mut driver, hold) = held();
     let extension = Action::StartMaintenance {
         name: name(&hold.name()),
         peers: Default::default(),
@@ -138,7 +138,12 @@ fn operator_extends_a_hold() {
 #[test]
 fn hold_of_format_8_outlasts_its_time_after_an_upgrade() {
     for (format, count) in [(Format(8), 0), (Format::NEWEST, 1)] {
-        let (driver, hold) = held(Format(8));
+        let mut driver = mesh_in(Format(8), GUARD);
+        breaks(&mut driver, 2, version("2"));
+        let (incident, service) = (driver.incident().id.0, "nginx".to_owned());
+        let bad = BadPackages { incident, service, packages: version("2") };
+        driver.write(Record::PackagesHeld(bad.into())).expect("an old leader writes this");
+        let hold = driver.ledger.package_holds(at(driver.now)).next().expect("a hold").clone();
         let mut mesh =
             Mesh { ledger: driver.ledger, now: driver.now, term: driver.term, index: driver.index };
         mesh.upgrade_to(format);

@@ -42,7 +42,7 @@ step = [
 "#;
 
 fn alone(documents: &str) -> Driver {
-    let mut driver = Driver::newest(3, documents);
+    let mut driver = Driver::with(3, documents);
     driver.pass(5_000);
     driver.lose_leader();
     driver.pass(5_000);
@@ -85,7 +85,7 @@ fn each_crash_is_repaired_also_after_a_restart_and_is_logged_once() {
 
 #[test]
 fn with_a_quorum_the_leader_assigns_the_start() {
-    let mut driver = Driver::newest(3, RECIPE);
+    let mut driver = Driver::with(3, RECIPE);
     driver.pass(20_000);
     crash(&mut driver, 20_000);
     assert_eq!((driver.executed().len(), logged(&driver)), (1, vec![]));
@@ -188,7 +188,7 @@ fn stop_freeze_pause_policy_and_a_failed_write_hold_the_start() {
 
 #[test]
 fn network_is_cut_and_restored_a_hundred_times_around_a_crash() {
-    let mut driver = Driver::newest(3, RECIPE);
+    let mut driver = Driver::with(3, RECIPE);
     for round in 0..100 {
         driver.pass(12_000);
         let (before, after) = (round % 10 * 500, round / 10 * 500);
@@ -240,7 +240,7 @@ fn start_program_that_has_no_effect_is_not_repeated_at_once() {
 #[test]
 fn first_starts_come_at_once_and_a_loop_slows_down_to_the_cooldown() {
     let recipe = RECIPE.replace("cooldown = \"10s\"", "");
-    for mut driver in [alone(&recipe), Driver::newest(3, &recipe)] {
+    for mut driver in [alone(&recipe), Driver::with(3, &recipe)] {
         driver.pass(20_000);
         let mut waits = Vec::new();
         for _ in 0..11 {
@@ -260,7 +260,7 @@ fn first_starts_come_at_once_and_a_loop_slows_down_to_the_cooldown() {
 #[test]
 fn only_written_limits_queue_a_start_behind_another_repair() {
     for (limits, running) in [("", 3), ("[limits]\nat_once = 1", 1)] {
-        let mut driver = Driver::newest(3, &RECIPE.replace("#end", limits));
+        let mut driver = Driver::with(3, &RECIPE.replace("#end", limits));
         driver.effects.insert("restart".to_owned(), Effect::Hangs);
         driver.pass(20_000);
         (1..=3).for_each(|host| driver.fails(host));

@@ -18,7 +18,7 @@ const RUNBOOK: &str = "[[runbook]]\nname = 'fix'\non = { check = 'errors' }\n\
     [[runbook.step]]\nname = 'restart'\nrun = 'true'\nsettle = '20s'\n";
 
 fn quiet_after(effect: Effect) -> Driver {
-    let mut mesh = Driver::newest(3, &format!("{LOG}{RUNBOOK}{CALL}"));
+    let mut mesh = Driver::with(3, &format!("{LOG}{RUNBOOK}{CALL}"));
     mesh.effects.insert("restart".to_owned(), effect);
     mesh.fails(2);
     mesh.until_state(1, Verifying);
@@ -62,7 +62,7 @@ fn quiet_log_after_a_failed_step_resolves_nothing() {
 
 #[test]
 fn incident_without_a_step_ends_when_its_lines_expire() {
-    let mut mesh = Driver::newest(3, LOG);
+    let mut mesh = Driver::with(3, LOG);
     mesh.fails(2);
     mesh.until("it is open", |mesh| mesh.ledger.open_incidents().count() == 1);
     mesh.host(2).verdict = Verdict::Pass;

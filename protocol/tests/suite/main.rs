@@ -84,6 +84,7 @@ mod ledger_trust;
 mod local_starts;
 mod log_repairs;
 mod message_examples;
+mod old_hosts;
 mod old_variables;
 mod only_key;
 mod outages;

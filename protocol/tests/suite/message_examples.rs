@@ -47,7 +47,7 @@ impl Examples {
         documents: &[&str],
         play: impl FnOnce(&mut Driver),
     ) {
-        let mut driver = Driver::newest(hosts, &(documents.concat() + &notifier("ops", keys)));
+        let mut driver = Driver::with(hosts, &(documents.concat() + &notifier("ops", keys)));
         driver.effects.insert("restart".to_owned(), Effect::InVain);
         driver.effects.insert("clean".to_owned(), Effect::InVain);
         driver.pass(15_000);
@@ -246,11 +246,6 @@ fn of_the_mesh(all: &mut Examples) {
         driver.host(1).agent.set_alarm(Alarm::BackupFails, Some(why.to_owned()));
         driver.pass(10_000);
         driver.host(1).agent.set_alarm(Alarm::BackupFails, None);
-    });
-    all.add("A host warns of what it has seen or done", &[CHECK], |driver| {
-        let (now, agent) = (driver.clock(2), &mut driver.host(2).agent);
-        let edit = "nginx.service still runs, but would not start again: unknown directive \"gzipp\". The last file that changed is /etc/nginx/nginx.conf.";
-        agent.warn_of_invalid_edit(now, edit);
     });
 }
 

@@ -39,7 +39,7 @@ const APP: &str = "units:app.service";
 const SITE: &str = "sites:http://shop";
 
 fn mesh(documents: &str, start: Effect) -> Driver {
-    let mut driver = Driver::newest(3, &format!("{documents}{}", notifier("ops", "")));
+    let mut driver = Driver::with(3, &format!("{documents}{}", notifier("ops", "")));
     driver.effects.insert("start".to_owned(), start);
     for (check, item) in [APP, SITE].into_iter().filter_map(|it| it.split_once(':')) {
         driver

@@ -12,7 +12,7 @@ const CYCLE: &str = "[[runbook]]\nname = 'cycle'\non = { host = 'unreachable' }\
     step = [{ name = 'cycle', fence = { agent = 'fence_ipmilan', action = 'reboot' } }]\n";
 
 fn mesh(size: u64, more: &str) -> Driver {
-    let mut driver = Driver::newest(size, &format!("{more}{}", notifier("ops", "")));
+    let mut driver = Driver::with(size, &format!("{more}{}", notifier("ops", "")));
     driver.pass(40_000);
     driver
 }

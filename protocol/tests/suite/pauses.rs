@@ -37,7 +37,7 @@ fn set(mesh: &mut Driver, host: u64, pause: Pause) {
 
 #[test]
 fn pause_holds_only_the_steps_of_its_host_until_it_expires() {
-    let mut mesh = Driver::newest(5, DOCUMENTS);
+    let mut mesh = Driver::with(5, DOCUMENTS);
     set(&mut mesh, 2, pause(900));
     mesh.fails(2);
     mesh.fails(3);
@@ -54,7 +54,7 @@ fn pause_holds_only_the_steps_of_its_host_until_it_expires() {
 
 #[test]
 fn no_one_is_told_to_end_a_pause_that_has_ended() {
-    let mut mesh = Driver::newest(3, DOCUMENTS);
+    let mut mesh = Driver::with(3, DOCUMENTS);
     set(&mut mesh, 2, pause(600));
     mesh.fails(2);
     mesh.until("it is held", |mesh| mesh.ledger.open_incidents().any(|one| one.held.is_some()));
@@ -70,7 +70,7 @@ fn no_one_is_told_to_end_a_pause_that_has_ended() {
 
 #[test]
 fn service_that_was_started_during_the_pause_is_not_restarted() {
-    let mut mesh = Driver::newest(3, &DOCUMENTS.replace("every = \"1s\"", "every = \"1m\""));
+    let mut mesh = Driver::with(3, &DOCUMENTS.replace("every = \"1s\"", "every = \"1m\""));
     set(&mut mesh, 2, pause(600));
     mesh.fails(2);
     mesh.until("it is held", |mesh| mesh.ledger.open_incidents().any(|one| one.held.is_some()));
@@ -87,7 +87,7 @@ fn after_pause(source: PauseSource, expires: bool, has_quorum: bool, keys: &str)
     let check = WEB.replace("every = \"1s\"", "every = \"1m\"");
     let runbook = format!("[[runbook]]\nname = 'fix'\non = {{ check = 'web'{keys} }}\n");
     let step = "step = [{ name = 'restart', run = 'true', without_quorum = true }]";
-    let mut mesh = Driver::newest(3, &format!("{check}{runbook}{step}\n[limits]\nat_once = 9"));
+    let mut mesh = Driver::with(3, &format!("{check}{runbook}{step}\n[limits]\nat_once = 9"));
     mesh.pass(30_000);
     if !has_quorum {
         mesh.lose_leader();
@@ -134,7 +134,7 @@ fn pause_needs_no_quorum_and_reaches_the_log_later() {
     let runbook = "[[runbook]]\nname = 'fix'\non = { check = 'web' }\n\
         step = [{ name = 'restart', run = 'true', without_quorum = true }]\n[limits]\nat_once = 9";
     for (lasts, steps) in [(0, 1), (600, 0)] {
-        let mut mesh = Driver::newest(3, &format!("{WEB}{runbook}"));
+        let mut mesh = Driver::with(3, &format!("{WEB}{runbook}"));
         mesh.pass(30_000);
         mesh.lose_leader();
         set(&mut mesh, 2, pause(lasts));
@@ -152,7 +152,7 @@ fn pause_needs_no_quorum_and_reaches_the_log_later() {
 fn step_that_runs_apt_does_not_hold_its_own_incident_or_end_a_manual_pause() {
     let steps = "[[runbook.step]]\nname = 'apt'\nrun = 'true'\n[[runbook.step]]\nname = 'restart'\nrun = 'true'";
     let runbook = format!("[[runbook]]\nname = 'fix'\non = {{ check = 'web' }}\n{steps}{CALL}");
-    let mut mesh = Driver::newest(3, &format!("{WEB}{runbook}"));
+    let mut mesh = Driver::with(3, &format!("{WEB}{runbook}"));
     mesh.effects.insert("apt".to_owned(), Effect::InVain);
     mesh.fails(2);
     mesh.until("apt runs", |mesh| !mesh.steps().is_empty());

@@ -12,7 +12,7 @@ use protocol::{
 };
 
 fn mesh(size: u64, more: &str) -> Driver {
-    let mut driver = Driver::newest(size, &format!("{}{more}", notifier("ops", "")));
+    let mut driver = Driver::with(size, &format!("{}{more}", notifier("ops", "")));
     driver.pass(40_000);
     driver
 }

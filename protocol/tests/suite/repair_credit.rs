@@ -20,7 +20,7 @@ fn mesh(keys: &str, effects: &[(&str, Effect)]) -> Driver {
         "{WEB}flapping = false\n[[check]]\nname = 'other'\ncommand = 'true'\nevery = '1s'\nflapping = false\n\
          [[runbook]]\nname = 'web'\non = {{ check = 'web' }}\ncooldown = '0s'\n{keys}\n{steps}"
     );
-    let mut driver = Driver::newest(2, &text);
+    let mut driver = Driver::with(2, &text);
     driver.effects.extend(effects.iter().map(|(name, effect)| ((*name).to_owned(), *effect)));
     driver.host(2).findings.insert("other".to_owned(), Verdict::Pass);
     driver.pass(2_000);

@@ -52,7 +52,7 @@ fn offer(incident: IncidentId, attempt: u32) -> Record {
 
 /// Five hosts. The disk of this one has failed.
 fn failed(host: u64, size: u64) -> Driver {
-    let mut mesh = Driver::newest(size, &documents());
+    let mut mesh = Driver::with(size, &documents());
     mesh.effects = ["drain", "undrain"].map(|step| (step.to_owned(), Effect::InVain)).into();
     mesh.pass(60_000);
     mesh.fails(host);

@@ -34,7 +34,7 @@ step = [
 "#;
 
 fn mesh(more: &str) -> Driver {
-    let mut driver = Driver::newest(3, &format!("{SHOP}{more}{}", notifier("ops", "")));
+    let mut driver = Driver::with(3, &format!("{SHOP}{more}{}", notifier("ops", "")));
     (1..=3).for_each(|host| report(&mut driver, host, &[]));
     driver.pass(70_000);
     driver

@@ -61,7 +61,7 @@ pub(crate) fn mesh_in(format: Format, more: &str) -> Driver {
     let mut mesh = Mesh::of(5);
     mesh.upgrade_to(format);
     mesh.documents(&format!("{DOCUMENTS}{more}{}", notifier("ops", ""))).expect("valid documents");
-    let mut driver = Driver::from_mesh(mesh, 5);
+    let mut driver = Driver::keeping_format(mesh, 5);
     for n in 1..=5 {
         driver
             .host(n)

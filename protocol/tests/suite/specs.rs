@@ -55,7 +55,7 @@ fn fail_after_that_is_added_or_removed_later_decides_about_a_crash() {
     const RUNBOOK: &str =
         "[[runbook]]\nname = 'mend'\non.check = 'web'\nstep = [{ name = 'start', run = 'true' }]";
     for (first, later, repairs) in [(PLAIN, WRITTEN, 0), (WRITTEN, PLAIN, 1)] {
-        let mut driver = Driver::newest(3, &format!("{first}{RUNBOOK}"));
+        let mut driver = Driver::with(3, &format!("{first}{RUNBOOK}"));
         driver
             .write(Record::DocumentsApplied { bundle: next_revision(&driver.ledger, later) })
             .unwrap();

@@ -1,15 +1,13 @@
-//! The output of a command changes no decision, whichever releases the mesh has.
+//! The output of a command changes no decision.
 
 use crate::common::{Mesh, driver::Driver, id, sign_report};
 use protocol::{
     agent::{Input, Output, peer_view::View},
     types::{
-        alert::EXPIRED, format::Format, health_report::Report, id::Name, report::CheckDetails,
-        verdict::Verdict,
+        alert::EXPIRED, health_report::Report, id::Name, report::CheckDetails, verdict::Verdict,
     },
 };
 
-const FORMATS: [Format; 2] = [Format(6), Format::NEWEST];
 const COMMAND: &str = "command = 'true'";
 const TCP: &str = "tcp = 'localhost:80'";
 const START_DELAY: &str = "starting: it has 2m for its first pass; no data";
@@ -19,9 +17,9 @@ fn parent() -> Name {
 }
 
 /// On host 2, the check "child" fails, and its parent has this result.
-fn run(format: Format, probe: &str, verdict: Verdict, summary: &str) -> Driver {
+fn run(probe: &str, verdict: Verdict, summary: &str) -> Driver {
     let mut mesh = Mesh::of(3);
-    mesh.upgrade_to(format);
+    mesh.upgrade();
     let documents = format!(
         "[[check]]\nname = 'parent'\nevery = '1s'\nfail_after = 1\n{probe}\n\
          [[check]]\nname = 'child'\nevery = '1s'\ncommand = 'true'\ndepends_on = ['parent']\n\
@@ -63,40 +61,31 @@ fn output_of_a_command_is_not_read_as_a_state() {
         (Verdict::Unknown, START_DELAY),
         (Verdict::Pass, EXPIRED),
     ];
-    for format in FORMATS {
-        for (verdict, output) in outputs {
-            let driver = run(format, COMMAND, verdict, output);
-            assert_eq!(driver.executed(), [(2, "restart".to_owned())], "{format}: {output}");
-            let view = driver.hosts[&1].agent.view();
-            assert_eq!(view.details(id(2), &parent()), CheckDetails::default());
-            // The space keeps a leader of release 0.2.0 from reading the wording.
-            let space = if format == Format(6) { " " } else { "" };
-            assert_eq!(view.check(id(2), &parent()).unwrap().summary, format!("{space}{output}"));
-        }
+    for (verdict, output) in outputs {
+        let driver = run(COMMAND, verdict, output);
+        assert_eq!(driver.executed(), [(2, "restart".to_owned())], "{output}");
+        let view = driver.hosts[&1].agent.view();
+        assert_eq!(view.details(id(2), &parent()), CheckDetails::default());
+        assert_eq!(view.check(id(2), &parent()).unwrap().summary, output);
+        let has_details = published(&driver).facts.contains_key("#");
+        assert!(has_details, "the previous release would read the wording: {output}");
     }
 }
 
 #[test]
-fn starting_service_is_known_to_the_leader_in_each_format() {
-    for format in FORMATS {
-        let driver = run(format, TCP, Verdict::Unknown, "starting: db is activating");
-        assert_eq!(driver.executed(), []);
-        let (view, sent) = (driver.hosts[&1].agent.view(), published(&driver));
-        assert!(view.details(id(2), &parent()).is_starting);
-        assert!(
-            sent.checks[&parent()].summary.starts_with("starting: "),
-            "older hosts read the summary"
-        );
-        let details = (format > Format(6)).then_some("AQEBAQZwYXJlbnQBAQE");
-        assert_eq!(sent.facts.get("#").map(String::as_str), details);
-        assert!(!view.report(id(2)).unwrap().facts.contains_key("#"), "users see the facts");
-    }
+fn starting_service_is_known_to_the_leader() {
+    let driver = run(TCP, Verdict::Unknown, "starting: db is activating");
+    assert_eq!(driver.executed(), []);
+    let (view, sent) = (driver.hosts[&1].agent.view(), published(&driver));
+    assert!(view.details(id(2), &parent()).is_starting);
+    assert_eq!(sent.facts.get("#").map(String::as_str), Some("AQEBAQZwYXJlbnQBAQE"));
+    assert!(!view.report(id(2)).unwrap().facts.contains_key("#"), "users see the facts");
 }
 
 #[test]
 fn details_of_a_run_count_and_its_wording_does_not() {
     for (summary, is_starting) in [("starting: no", false), ("not ready", true)] {
-        let mut driver = run(Format::NEWEST, TCP, Verdict::Pass, "it answers");
+        let mut driver = run(TCP, Verdict::Pass, "it answers");
         driver.now += 2_000;
         let now = driver.clock(2);
         // This starts the check, and the driver does not answer.
@@ -111,18 +100,8 @@ fn details_of_a_run_count_and_its_wording_does_not() {
 }
 
 #[test]
-fn command_on_an_older_host_is_only_starting_in_the_words_of_its_agent() {
-    let driver = run(Format(6), COMMAND, Verdict::Unknown, "no data");
-    for (summary, is_starting) in [("starting: no data", false), (START_DELAY, true)] {
-        let mut report = published(&driver);
-        summary.clone_into(&mut report.checks.get_mut(&parent()).unwrap().summary);
-        assert_eq!(view_of(&driver, report).details(id(2), &parent()).is_starting, is_starting);
-    }
-}
-
-#[test]
 fn report_with_malformed_details_is_dropped() {
-    let driver = run(Format::NEWEST, COMMAND, Verdict::Pass, "fine");
+    let driver = run(COMMAND, Verdict::Pass, "fine");
     for details in ["?", "", "AQEJAQ"] {
         let mut report = published(&driver);
         assert_eq!(report.facts.insert("#".to_owned(), details.to_owned()), None);

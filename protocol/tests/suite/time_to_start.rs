@@ -47,7 +47,7 @@ fn resolution(mesh: &Driver) -> &str {
 #[test]
 fn service_that_needs_25_seconds_is_resolved_by_the_first_step() {
     let rare = WEB.replace("every = \"1s\"", "every = \"1m\"");
-    let mut mesh = slow(Driver::newest(3, &format!("{rare}{}", runbook("", ""))));
+    let mut mesh = slow(Driver::with(3, &format!("{rare}{}", runbook("", ""))));
     restarted(&mut mesh);
     mesh.pass(25_000);
     mesh.host(2).verdict = Verdict::Pass;
@@ -59,7 +59,7 @@ fn service_that_needs_25_seconds_is_resolved_by_the_first_step() {
 
 #[test]
 fn next_step_follows_after_30_seconds_or_at_once_after_a_failure() {
-    let mut mesh = slow(Driver::newest(3, &format!("{WEB}{}", runbook("", ""))));
+    let mut mesh = slow(Driver::with(3, &format!("{WEB}{}", runbook("", ""))));
     mesh.effects.insert("reboot".to_owned(), Effect::Fails);
     restarted(&mut mesh);
     mesh.pass(29_000);
@@ -99,17 +99,12 @@ fn older_format_reads_documents_as_its_release_does() {
     let bundle = next_revision(&zero.ledger, &runbook(", start_delay = '1m'", ""));
     let refusal = zero.refused(1, Record::DocumentsApplied { bundle }).to_string();
     assert!(refusal.contains("\"start_delay\" does not exist in format 4"), "{refusal}");
-
-    let mut mesh = slow(Driver::from_mesh(unset, 3));
-    restarted(&mut mesh);
-    mesh.pass(1_000);
-    assert_eq!(mesh.steps(), ["restart", "reboot"]);
 }
 
 #[test]
 fn step_that_was_followed_by_a_late_recovery_runs_again() {
     let one_step = runbook("", "").replace("[[runbook.step]]\nname = 'reboot'\nrun = 'true'\n", "");
-    let mut mesh = slow(Driver::newest(3, &format!("{WEB}{one_step}")));
+    let mut mesh = slow(Driver::with(3, &format!("{WEB}{one_step}")));
     restarted(&mut mesh);
     mesh.until_state(1, HandedOver);
     mesh.pass(15_000);
@@ -128,7 +123,7 @@ const UNIT: &str = "[[check]]\nname = 'web'\nunit = 'db.service'\nevery = '1s'\n
 
 #[test]
 fn unit_that_starts_is_not_repaired_but_reported_in_the_end() {
-    let mut mesh = slow(Driver::newest(3, &format!("{UNIT}{}", runbook("", ""))));
+    let mut mesh = slow(Driver::with(3, &format!("{UNIT}{}", runbook("", ""))));
     mesh.host(2).verdict = Verdict::Warn;
     mesh.pass(590_000);
     assert!(mesh.ledger.incidents().is_empty());
@@ -141,7 +136,7 @@ fn unit_that_starts_is_not_repaired_but_reported_in_the_end() {
 fn next_step_waits_while_systemd_starts_the_unit_of_the_check_or_of_its_parent() {
     let child = format!("{WEB}depends_on = ['unit']\n{}", UNIT.replace("'web'", "'unit'"));
     for (checks, unit) in [(UNIT, "web"), (&child, "unit")] {
-        let mut mesh = slow(Driver::newest(3, &format!("{checks}{}", runbook("", ""))));
+        let mut mesh = slow(Driver::with(3, &format!("{checks}{}", runbook("", ""))));
         mesh.host(2).findings.insert("unit".to_owned(), Verdict::Pass);
         restarted(&mut mesh);
         mesh.host(2).findings.insert(unit.to_owned(), Verdict::Warn);

@@ -56,7 +56,7 @@ fn states(driver: &Driver) -> Vec<IncidentState> {
 
 #[test]
 fn member_of_a_large_mesh_renews_its_budget() {
-    let mut driver = Driver::newest(130, &documents("", "at_once = 1"));
+    let mut driver = Driver::with(130, &documents("", "at_once = 1"));
     let held = |driver: &Driver| {
         driver.ledger.reserved().next().map(|budget| (budget.incident.peer, budget.incident.id))
     };
@@ -156,8 +156,11 @@ fn other_steps_follow_when_the_quorum_is_back() {
     let (mut driver, holder, _) = with_budget();
     driver.effects.insert("restart".to_owned(), Effect::InVain);
     break_without_quorum(&mut driver, holder);
+    // The step has half a minute to take effect.
+    driver.pass(30_000);
     assert_eq!(driver.executed().len(), 1);
-    assert!(explained(&driver, holder).contains("already used"));
+    let why = explained(&driver, holder);
+    assert!(why.contains("already used"), "{why}");
     driver.elect(1);
     let ends = [IncidentState::Closed, IncidentState::Resolved];
     driver.until("it is repaired", |driver| states(driver) == ends);

@@ -32,13 +32,13 @@ pub const fn rises(numbers: &[u32]) -> bool {
     }
 }
 
-/// Declares a struct with numbered fields. A row is `1 => name: Type, since FORMAT;`.
+/// Declares a struct with numbered fields. A row is `1 => name: Type, since FEATURE;`, with a [`Feature`](crate::feature::Feature).
 ///
 /// Never use a number again, and never change the type or the default of a released row.
 #[macro_export]
 macro_rules! numbered {
     ($(#[$meta:meta])* $vis:vis struct $name:ident {
-        $($(#[$doc:meta])* $number:literal => $field:ident: $type:ty, since $since:expr;)*
+        $($(#[$doc:meta])* $number:literal => $field:ident: $type:ty, since $since:ident;)*
     }) => {
         $(#[$meta])*
         #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -52,18 +52,18 @@ macro_rules! numbered {
                 Numbered, is_default, rises,
                 serde::{de, ser::{self, SerializeMap}},
             };
-            use $crate::format::Format;
+            use $crate::{feature::Feature, format::Format};
             use std::fmt;
 
             assert!(rises(&[$($number),*]), "the numbers of the fields must rise");
 
             impl Numbered for $name {
                 fn limited_to(self, format: Format) -> Self {
-                    Self { $($field: if format < $since { Default::default() } else { self.$field },)* }
+                    Self { $($field: if format.has(Feature::$since) { self.$field } else { Default::default() },)* }
                 }
 
                 fn since(&self) -> Format {
-                    Format::OLDEST$(.max(if is_default(&self.$field) { Format::OLDEST } else { $since }))*
+                    Format::OLDEST$(.max(if is_default(&self.$field) { Format::OLDEST } else { Feature::$since.since() }))*
                 }
             }
 
@@ -125,16 +125,16 @@ mod tests {
 
     numbered! {
         struct Before {
-            1 => count: u64, since Format(7);
-            3 => text: String, since Format(7);
+            1 => count: u64, since Escapes;
+            3 => text: String, since Escapes;
         }
     }
 
     numbered! {
         struct After {
-            1 => count: u64, since Format(7);
-            3 => text: String, since Format(7);
-            4 => flag: Option<bool>, since Format(8);
+            1 => count: u64, since Escapes;
+            3 => text: String, since Escapes;
+            4 => flag: Option<bool>, since Work;
         }
     }
 

@@ -9,7 +9,6 @@ use super::{
     risk::Risk,
     service_status::ServiceStatus,
     shared_change::{EditId, Packages},
-    since,
 };
 use crate::{
     codec::{self, CodecError},
@@ -30,61 +29,61 @@ numbered! {
     /// Further fields of a [`CheckState`](crate::health_report::CheckState).
     pub struct CheckDetails {
         /// The verdict is `unknown`, because the service is not ready yet.
-        1 => is_starting: bool, since since::CHECK_DETAILS;
+        1 => is_starting: bool, since CheckDetails;
         /// The verdict is `pass` only because an alert was neither repeated nor ended.
-        2 => has_expired_alert: bool, since since::CHECK_DETAILS;
-        3 => status: Option<ServiceStatus>, since since::SERVICES;
+        2 => has_expired_alert: bool, since CheckDetails;
+        3 => status: Option<ServiceStatus>, since Services;
         /// The unit or container that the check is about. For a site, it is its web server.
-        4 => service: String, since since::SERVICES;
+        4 => service: String, since Services;
         /// The start by a step has failed, and no one else has touched the service since.
-        5 => has_failed_start: bool, since since::SERVICES;
+        5 => has_failed_start: bool, since Services;
         /// The host has found a change that `hearten repair undo` could take back.
-        6 => can_undo: bool, since since::CHANGES;
-        7 => shared_cause: Option<SharedCause>, since since::CHANGES;
+        6 => can_undo: bool, since Changes;
+        7 => shared_cause: Option<SharedCause>, since Changes;
         /// The ports on which the service has listened while it worked.
-        8 => ports: BTreeSet<u16>, since since::CHANGES;
+        8 => ports: BTreeSet<u16>, since Changes;
         /// The server that the service has probably lost.
-        9 => server: Option<Server>, since since::CHANGES;
+        9 => server: Option<Server>, since Changes;
         /// The servers that the service uses, also while it works.
-        10 => used_servers: BTreeSet<Server>, since since::CHANGES;
+        10 => used_servers: BTreeSet<Server>, since Changes;
         /// The verdict is `pass`, but nothing serves: it was removed, has ended, or was not asked.
-        11 => is_absent: bool, since since::SERVING;
+        11 => is_absent: bool, since Serving;
         /// The service listens, but connections to its address don't reach it.
-        12 => is_blocked: bool, since since::SERVING;
+        12 => is_blocked: bool, since Serving;
         /// The host still looks for the cause, so `can_undo` may become true.
-        13 => is_searching: bool, since since::SERVING;
+        13 => is_searching: bool, since Serving;
         /// Its processes are well, but its visitors get errors. It may only pass those on.
-        14 => fails_visitors: bool, since since::WORK;
+        14 => fails_visitors: bool, since Work;
         /// Requests wait in its queue, or get no answer in time.
-        15 => hangs: bool, since since::RELEASES;
+        15 => hangs: bool, since Releases;
         /// It was in a crash loop, and its manager no longer restarts it.
-        16 => is_given_up: bool, since since::RELEASES;
+        16 => is_given_up: bool, since Releases;
         /// Its starts fail because of a change that is still there.
-        17 => is_broken_by_change: bool, since since::RELEASES;
+        17 => is_broken_by_change: bool, since Releases;
         /// The change that has broken it.
-        18 => edit: Option<EditId>, since since::SHARED_CHANGES;
+        18 => edit: Option<EditId>, since SharedChanges;
         /// The new versions that have broken it.
-        19 => packages: Packages, since since::SHARED_CHANGES;
+        19 => packages: Packages, since SharedChanges;
         /// The site fails, but still shows its first page.
-        20 => has_page: bool, since since::DAILY_USE;
+        20 => has_page: bool, since DailyUse;
         /// A check that passes again keeps this while others of its outage fail.
-        21 => outage: Option<OutagePart>, since since::OUTAGES;
+        21 => outage: Option<OutagePart>, since Outages;
         /// The service whose restart could end these errors. For a site, that is its backend.
-        22 => restart_of: String, since since::HEALING;
+        22 => restart_of: String, since Healing;
         /// The undo only restores the text of settings, so a standing approval can cover it.
-        23 => is_plain_edit: bool, since since::HEALING;
-        24 => left_down: Option<LeftDown>, since since::HEALING;
-        25 => earlier: Option<EarlierOutages>, since since::HEALING;
+        23 => is_plain_edit: bool, since Healing;
+        24 => left_down: Option<LeftDown>, since Healing;
+        25 => earlier: Option<EarlierOutages>, since Healing;
         /// How often its manager has restarted it after a crash lately.
-        26 => crashes: u32, since since::HEALING;
+        26 => crashes: u32, since Healing;
         /// The pid, lock or socket file from before the boot over which its start stumbles.
-        27 => leftover: String, since since::HEALING;
+        27 => leftover: String, since Healing;
         /// The service has no container any more, so no step could start it.
-        28 => lacks_container: bool, since since::HEALING;
+        28 => lacks_container: bool, since Healing;
         /// The project of Compose to which its container belongs.
-        29 => project: String, since since::SERVICE_PAGES;
+        29 => project: String, since ServicePages;
         /// It is a unit of a package, and serves no clients of its own over the network.
-        30 => is_system: bool, since since::SERVICE_PAGES;
+        30 => is_system: bool, since ServicePages;
     }
 }
 
@@ -121,11 +120,11 @@ numbered! {
     /// Further fields of a [`Report`].
     pub struct ReportDetails {
         /// Checks with default details are left out.
-        1 => checks: BTreeMap<Name, CheckDetails>, since since::CHECK_DETAILS;
+        1 => checks: BTreeMap<Name, CheckDetails>, since CheckDetails;
         /// The latest manual pause of the host also holds the messages about its services.
-        2 => is_quiet: bool, since since::DAILY_USE;
+        2 => is_quiet: bool, since DailyUse;
         /// `None` until the host has looked. It only does so if it watches a service.
-        3 => risks: Option<Vec<Risk>>, since since::RISKS;
+        3 => risks: Option<Vec<Risk>>, since Risks;
     }
 }
 

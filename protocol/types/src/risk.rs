@@ -1,6 +1,6 @@
 //! A fault that does no harm yet. Hosts send theirs in health reports.
 
-use super::{since, text_order::reorders_text};
+use super::text_order::reorders_text;
 use crate::{codec, numbered};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -25,17 +25,17 @@ pub struct RiskId(u32);
 
 numbered! {
     pub struct Risk {
-        1 => id: RiskId, since since::RISKS;
-        2 => kind: RiskKind, since since::RISKS;
+        1 => id: RiskId, since Risks;
+        2 => kind: RiskKind, since Risks;
         /// The service, the site or the disk.
-        3 => subject: String, since since::RISKS;
+        3 => subject: String, since Risks;
         /// Such as `shop won't survive its next restart`.
-        4 => effect: String, since since::RISKS;
-        5 => cause: String, since since::RISKS;
+        4 => effect: String, since Risks;
+        5 => cause: String, since Risks;
         /// Cures it, on its host. It may be empty.
-        6 => command: String, since since::RISKS;
+        6 => command: String, since Risks;
         /// It will break soon, even if no one touches anything.
-        7 => is_near: bool, since since::RISKS;
+        7 => is_near: bool, since Risks;
     }
 }
 

@@ -8,7 +8,6 @@ use protocol::{
     types::{
         id::{Labels, Name, PeerId},
         member::Member,
-        since,
     },
 };
 use serde::{Deserialize, Serialize};
@@ -19,7 +18,6 @@ pub const SAMPLE_MAX: usize = 1_024;
 
 /// The hosts to ask.
 pub fn sample(ledger: &Ledger) -> Vec<(PeerId, &Member)> {
-    let most = if ledger.format() >= since::LARGE_MESHES { SAMPLE_MAX } else { usize::MAX };
     let (running, others): (Vec<_>, Vec<_>) =
         ledger.roster().members().partition(|(peer, _)| ledger.roster().is_running(*peer));
     let mut hosts = in_turns(running, |&(_, member)| {
@@ -28,7 +26,7 @@ pub fn sample(ledger: &Ledger) -> Vec<(PeerId, &Member)> {
         )
     });
     hosts.extend(others);
-    hosts.truncate(most);
+    hosts.truncate(SAMPLE_MAX);
     hosts
 }
 

@@ -49,6 +49,9 @@ pub struct FullStatus {
     /// The number of missed or failed jobs that no check selects.
     #[serde(default)]
     unwatched_jobs: usize,
+    /// Which repairs are off, and which hosts to upgrade. Only while the mesh has hosts from before the previous release.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    old_hosts: Option<String>,
     /// Only `hearten status` asks the hosts for this.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(skip)]
@@ -154,6 +157,7 @@ impl FullStatus {
             pauses: PauseRow::all(agent, now),
             unmatched_alerts: agent.ledger().unmatched_alerts(at),
             unwatched_jobs: agent.context().unwatched_jobs().count(),
+            old_hosts: agent.ledger().old_hosts_warning(),
             missing_secrets: Vec::new(),
             unwatched: Vec::new(),
             partial: agent.ledger().is_slice(),
@@ -225,6 +229,7 @@ impl FullStatus {
         partial
             .into_iter()
             .chain(down.map(|one| format!("{}: {}", one.name, one.summary())))
+            .chain(self.old_hosts.clone())
             .chain(jobs)
             .chain(outdated)
             .chain(self.outdated_incidents_note())

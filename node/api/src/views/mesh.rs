@@ -11,7 +11,6 @@ use protocol::{
     record::trust_document::TrustChain,
     types::{
         id::{IncidentId, Name, PeerId, RaftId},
-        since,
         time::{Now, Timestamp},
     },
 };
@@ -53,18 +52,16 @@ pub struct FullMeshView {
     pub remote_operators: BTreeSet<Name>,
     #[serde(default)]
     pub web_urls: Vec<String>,
-    /// Whether all hosts can bind recipes to what they run.
-    #[serde(default)]
-    pub has_mesh_wide_recipes: bool,
     /// The format of the mesh. 0 from release 0.3.0 and older.
     #[serde(default)]
     pub format: u32,
-    /// Whether all hosts can read a secret whose value is encrypted once.
+    /// Only the command of release 0.5.0 reads these three.
     #[serde(default)]
-    pub has_shared_secrets: bool,
-    /// Whether all hosts accept a revision with an index of the `[[host]]` documents.
+    has_mesh_wide_recipes: bool,
     #[serde(default)]
-    pub has_host_index: bool,
+    has_shared_secrets: bool,
+    #[serde(default)]
+    has_host_index: bool,
     /// Empty from release 0.3.0 and older.
     #[serde(default)]
     pub join_addresses: Vec<SocketAddr>,
@@ -77,7 +74,7 @@ impl FullMeshView {
     pub fn of(agent: &Agent, now: Now) -> Option<Self> {
         let (remote_operators, web_urls) =
             (agent.ledger().remote_operators().clone(), agent.ledger().documents().web_urls());
-        let has_mesh_wide_recipes = agent.ledger().format() >= since::SERVICES;
+        let is_upgraded = !agent.ledger().format().is_outdated();
         let hosts = agent.raft_status().voters.keys().copied().chain([agent.info().id]);
         let entrance =
             |peer| Some((agent.ledger().roster().name(peer), agent.context().entrance_of(peer)?));
@@ -87,10 +84,10 @@ impl FullMeshView {
             web_urls,
             join_addresses: agent.context().join_addresses(None),
             entrances: hosts.filter_map(entrance).collect(),
-            has_mesh_wide_recipes,
+            has_mesh_wide_recipes: is_upgraded,
             format: agent.ledger().format().0,
-            has_shared_secrets: agent.ledger().format() >= since::LARGE_MESHES,
-            has_host_index: agent.ledger().format() >= since::LARGE_MESHES,
+            has_shared_secrets: is_upgraded,
+            has_host_index: is_upgraded,
         })
     }
 }

@@ -5,7 +5,7 @@ use protocol::{
     agent::Agent,
     document::{Runbook, source_text::Written, spec::ProbeSpec},
     trigger::description::shortened,
-    types::{document_key::DocumentKey, since},
+    types::document_key::DocumentKey,
 };
 use std::collections::BTreeMap;
 
@@ -32,7 +32,7 @@ pub fn incidents(agent: &Agent) -> Vec<String> {
 /// Whether a mesh with standing recipes could also have those of format 8.
 pub(super) fn lacks_new_ones(agent: &Agent) -> bool {
     let (ledger, checks) = (agent.ledger(), || agent.ledger().documents().check_specs());
-    ledger.format() >= since::WORK
+    !ledger.format().is_outdated()
         && !ledger.is_slice()
         && checks().any(|check| check.name.as_str() == "applications" && check.each.is_some())
         && !checks().any(|check| matches!(check.probe, ProbeSpec::Program(_) | ProbeSpec::Work(_)))

@@ -9,10 +9,7 @@ use protocol::{
     },
     ledger::{Ledger, documents::specs::Draft},
     trigger::description::shortened,
-    types::{
-        document_key::{DocumentKey, DocumentKind},
-        since,
-    },
+    types::document_key::{DocumentKey, DocumentKind},
 };
 use std::collections::BTreeSet;
 
@@ -42,7 +39,7 @@ pub(super) fn warnings(ledger: &Ledger, sources: &[Source], after: &Draft) -> Ve
         }
         let Some(check) = check_of(runbook, after) else { continue };
         for unit in started_units(runbook) {
-            if check.service.is_none() && ledger.format() >= since::SERVICES {
+            if check.service.is_none() {
                 let value =
                     if check.items().is_some() { "true".to_owned() } else { format!("\"{unit}\"") };
                 warnings.push(format!(

@@ -7,7 +7,7 @@ use protocol::{
     document::Bounds,
     ledger::Ledger,
     text::counted,
-    types::{format::Feature, incident_state::IncidentState, refusal::Refusal, time::Timestamp},
+    types::{incident_state::IncidentState, refusal::Refusal, time::Timestamp},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -90,7 +90,7 @@ pub struct StatusView {
     /// A conflict in the audit log of this host, or why it cannot be written.
     pub audit_problem: Option<String>,
     /// The messages of active alarms on this host: `two-epochs`, `data-lost`, `backup-fails`,
-    /// `audit-conflict` or `cloned`.
+    /// `audit-conflict`, `cloned`, `stream-stuck`, `ledger-large` or `old-hosts`.
     pub alarms: BTreeMap<String, String>,
     /// Only set if there is no notifier.
     pub notifier_problem: Option<String>,
@@ -258,7 +258,7 @@ fn limits(ledger: &Ledger) -> String {
         [] => String::new(),
         labels => format!("; more limits per {}", labels.join(", ")),
     };
-    if ledger.has(Feature::OneAtATime) && !ledger.documents().has_limits() {
+    if !ledger.format().is_outdated() && !ledger.documents().has_limits() {
         return "one host or 10 % at once, one at a time below 51 % healthy (default)".to_owned();
     }
     format!("{}{source}{more}", limits.mesh)

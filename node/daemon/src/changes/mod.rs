@@ -21,7 +21,6 @@ pub(crate) mod state;
 pub(crate) mod undo;
 
 use crate::context::Daemon;
-use protocol::types::since;
 use std::{sync::Arc, time::Duration};
 
 const SCAN_EVERY: Duration = Duration::from_secs(20);
@@ -55,14 +54,6 @@ async fn scan(daemon: &Daemon) -> Result<(), String> {
     changes.record(facts).await?;
     if let Some(ticks) = before.and_then(|before| processor_ticks()?.checked_sub(before)) {
         tracing::debug!(ticks, "looked for changes");
-    }
-    let now = daemon.now();
-    let has_risks = daemon.agent().ledger().format() >= since::RISKS;
-    if !has_risks && daemon.agent().may_test_edits(now) {
-        for warning in changes.invalid_edits(facts).await? {
-            let (text, now) = (crate::outgoing::redacted(daemon, &warning), daemon.now());
-            daemon.agent().warn_of_invalid_edit(now, &text);
-        }
     }
     Ok(())
 }

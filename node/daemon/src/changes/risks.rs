@@ -9,7 +9,7 @@ use node_api::{
 use node_host::changes::{Outlook, local_undo::record_now, risks::TestPolicy};
 use protocol::{
     agent::risks::{is_dismissed, report_risks},
-    types::{risk::Risk, since},
+    types::risk::Risk,
 };
 use std::time::Duration;
 
@@ -39,11 +39,7 @@ pub(super) async fn keep_looking(daemon: &Daemon) {
         daemon.clock.tick(SCAN_EVERY).await;
         let now = daemon.now();
         // A person who has paused the host is still at work.
-        let is_wanted = {
-            let agent = daemon.agent();
-            agent.ledger().format() >= since::RISKS && agent.pauses_of(daemon.me, now).is_empty()
-        };
-        if !is_wanted {
+        if !daemon.agent().pauses_of(daemon.me, now).is_empty() {
             continue;
         }
         let before = tracing::enabled!(tracing::Level::DEBUG).then(processor_ticks).flatten();

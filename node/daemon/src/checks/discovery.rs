@@ -28,7 +28,7 @@ use protocol::{
     codec,
     document::spec::CheckSpec,
     history::Period,
-    types::{id::PeerId, since, verdict::Verdict},
+    types::{id::PeerId, verdict::Verdict},
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -78,11 +78,7 @@ impl Discovery {
         let loaded = run_blocking(|| node_recipes::load(None)).await;
         let mut recipes =
             loaded.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
-        let format = self.agent.lock().ledger().format();
-        node_recipes::fit_format(&mut recipes, format.0).map_err(|error| error.to_string())?;
-        if format >= since::SERVICES {
-            recipes.iter_mut().for_each(Recipe::make_mesh_wide);
-        }
+        recipes.iter_mut().for_each(Recipe::make_mesh_wide);
         Ok(recipes)
     }
 

@@ -4,7 +4,6 @@ use crate::context::Daemon;
 use node_api::peer_messages::{PeerRequest, PeerResponse};
 use node_host::system::shortage;
 use node_net::{Probed, StreamKind};
-use protocol::types::format::Feature;
 use protocol::{codec, record::ProbeResult, types::id::PeerId};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -63,7 +62,7 @@ pub(crate) async fn ask_witness(
     peer: PeerId,
 ) -> Option<ProbeResult> {
     let round_trip = daemon.net().extra_round_trip();
-    let is_far = !round_trip.is_zero() && daemon.agent().ledger().has(Feature::CertainSilence);
+    let is_far = !round_trip.is_zero() && daemon.agent().ledger().has_far_probes();
     let ask = codec::encode(&if is_far {
         PeerRequest::ProbeFar(peer, round_trip)
     } else {

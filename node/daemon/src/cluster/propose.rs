@@ -83,9 +83,8 @@ fn take_quota(daemon: &Daemon, from: PeerId, entry: &Entry) -> Result<(), QuotaU
 /// Refuses what must not even be stored. The ledger checks everything else.
 fn check(daemon: &Daemon, from: PeerId, entry: &Entry) -> Result<(), Refusal> {
     may_forward(from, entry)?;
-    entry.record.check_format(daemon.agent().ledger().format())?;
     let record = &entry.record;
-    daemon.agent().ledger().check_readable(record)?;
+    daemon.agent().ledger().check_writable(record)?;
     if record.author() == Author::Operators {
         // The agent is not locked while large documents are verified.
         let mesh = daemon.agent().ledger().mesh().cloned();

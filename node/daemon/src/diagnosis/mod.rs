@@ -43,12 +43,8 @@ async fn recipe_versions(daemon: &Daemon) -> Option<Finding> {
         let agent = daemon.agent();
         agent.ledger().documents().written_at(agent.ledger().documents().revision())?
     };
-    let format = daemon.agent().ledger().format();
-    let compare = move || {
-        let mut recipes = node_recipes::load(None)?;
-        node_recipes::fit_format(&mut recipes, format.0)?;
-        Ok::<_, node_recipes::RecipeError>(old_recipes::note_on_versions(recipes, &signed))
-    };
+    let compare =
+        move || node_recipes::load(None).map(|all| old_recipes::note_on_versions(all, &signed));
     let failed = |why: String| {
         Area::Versions.warning("the recipes can't be read", "hearten recipe list").because(why)
     };
@@ -86,6 +82,8 @@ fn old_variable(OldVariableUse { key, variable, .. }: OldVariableUse) -> Finding
 pub(crate) async fn diagnose(daemon: &Daemon) -> Vec<Finding> {
     let (mut findings, notifiers) = tokio::join!(hosts(daemon), notifiers::diagnose(daemon));
     findings.extend(notifiers);
+    let old_hosts = daemon.agent().ledger().old_hosts_warning();
+    findings.extend(old_hosts.map(|it| Area::Versions.problem(it, "hearten help upgrades")));
     findings.push(if daemon.agent().context().has_quorum() {
         let lacks = small_mesh_note(daemon).map(|note| format!("; {note}"));
         Area::Agent.ok(format!("it runs, and the mesh has a quorum{}", lacks.unwrap_or_default()))
@@ -160,8 +158,8 @@ fn alarm(alarm: Alarm) -> Option<Finding> {
         Alarm::TwoEpochs => ("the mesh has two epochs, so no repairs run", "hearten recover"),
         Alarm::DataLost => ("its store may have lost records", "hearten incident list --open"),
         Alarm::BackupFails => ("its scheduled backup fails", "hearten help backup"),
-        // The audit log has its own finding.
-        Alarm::AuditConflict => return None,
+        // The audit log and the versions have their own findings.
+        Alarm::AuditConflict | Alarm::OldHosts => return None,
     };
     Some(Area::Agent.problem(summary, command))
 }

@@ -13,7 +13,7 @@ use protocol::{
     agent::leader::update_turns::{Turn, TurnRequest, UpdateStage},
     document::spec::guard::Guard,
     record::updates::Unloaded,
-    types::{numbered, shared_change::Packages, since, time::Timestamp},
+    types::{numbered, shared_change::Packages, time::Timestamp},
 };
 use serde::Serialize;
 use std::{
@@ -46,14 +46,14 @@ const LEFT_OUT: &str = "update-left-out";
 
 numbered! {
     struct Update {
-        1 => marker: PathBuf, since since::LASTING_GUARDS;
-        2 => boot: String, since since::LASTING_GUARDS;
+        1 => marker: PathBuf, since LastingGuards;
+        2 => boot: String, since LastingGuards;
         /// Empty unless this host is the first.
-        3 => packages: Packages, since since::LASTING_GUARDS;
+        3 => packages: Packages, since LastingGuards;
         /// These checks didn't pass before.
-        4 => unwell: BTreeSet<String>, since since::LASTING_GUARDS;
-        5 => unloaded: Unloaded, since since::LASTING_GUARDS;
-        6 => began_at: Timestamp, since since::LASTING_GUARDS;
+        4 => unwell: BTreeSet<String>, since LastingGuards;
+        5 => unloaded: Unloaded, since LastingGuards;
+        6 => began_at: Timestamp, since LastingGuards;
     }
 }
 

@@ -8,10 +8,7 @@ use protocol::{
     agent::alarms::state::Alarm,
     codec,
     ledger::{Ledger, history_size::LEDGER_BYTES_WARNING},
-    types::{
-        format::Feature,
-        health_report::{CLONE_PROBLEM, LEDGER_PROBLEM, RESOURCE_PROBLEM},
-    },
+    types::health_report::{CLONE_PROBLEM, LEDGER_PROBLEM, RESOURCE_PROBLEM},
 };
 use std::{sync::Arc, time::Duration};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
@@ -76,11 +73,7 @@ pub(crate) async fn watch_ledger(task: Arc<ProblemWatcher>) {
 
 fn size_problem(ledger: &Ledger) -> Option<String> {
     let bytes = Some(codec::size(ledger)).filter(|bytes| *bytes > LEDGER_BYTES_WARNING)?;
-    let advice = if ledger.has(Feature::HistoryBytes) {
-        "close open incidents, and remove jobs and documents that you don't need"
-    } else {
-        "older releases stop at 256 MiB, so upgrade all hosts, or lower keep_incidents in [mesh]"
-    };
+    let advice = "close open incidents, and remove jobs and documents that you don't need";
     Some(format!("the ledger has {} MiB, and every host keeps it in memory: {advice}", bytes >> 20))
 }
 

@@ -10,7 +10,7 @@ use node_host::system::package_managers::{PackageManager, RUNS_AT_MOST};
 use protocol::{
     agent::Input,
     record::pause::{Pause, PauseSource},
-    types::{since, time::Timestamp},
+    types::time::Timestamp,
 };
 use serde_json::{Value, json};
 use std::{io, path::Path, sync::Arc, time::Duration};
@@ -75,7 +75,7 @@ pub(crate) async fn set(daemon: &Daemon, pause: Pause) -> Result<Value, Failure>
 }
 
 pub(super) fn check_format(daemon: &Daemon, is_quiet: bool) -> Result<(), Failure> {
-    if is_quiet && daemon.agent().ledger().format() < since::DAILY_USE {
+    if is_quiet && daemon.agent().ledger().format().is_outdated() {
         return Err(Failure::new(
             Exit::Conflict,
             "nothing is paused: upgrade all hosts, or leave out --quiet",

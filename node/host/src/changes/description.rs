@@ -11,7 +11,7 @@ use crate::{
 };
 use node_disk::blocking::run_blocking;
 use parking_lot::Mutex;
-use protocol::types::{numbered, report::Server, since, time::Timestamp};
+use protocol::types::{numbered, report::Server, time::Timestamp};
 use protocol_changes::Service;
 use protocol_watch::Links;
 use std::{
@@ -29,18 +29,18 @@ const READ_LINES: u32 = 200;
 numbered! {
     pub struct ServiceDescription {
         /// An image, a release, or a package. Empty if it is not known.
-        1 => version: String, since since::SERVICE_PAGES;
-        2 => sites: BTreeSet<String>, since since::SERVICE_PAGES;
-        3 => uses: BTreeSet<String>, since since::SERVICE_PAGES;
-        4 => used_by: BTreeSet<String>, since since::SERVICE_PAGES;
+        1 => version: String, since ServicePages;
+        2 => sites: BTreeSet<String>, since ServicePages;
+        3 => uses: BTreeSet<String>, since ServicePages;
+        4 => used_by: BTreeSet<String>, since ServicePages;
         /// Those on other hosts.
-        5 => servers: BTreeSet<Server>, since since::SERVICE_PAGES;
+        5 => servers: BTreeSet<Server>, since ServicePages;
         /// Its starts and reloads, oldest first.
-        6 => loads: Vec<Timestamp>, since since::SERVICE_PAGES;
+        6 => loads: Vec<Timestamp>, since ServicePages;
         /// Newest first.
-        7 => changes: Vec<TimelineEvent>, since since::SERVICE_PAGES;
+        7 => changes: Vec<TimelineEvent>, since ServicePages;
         /// What an undo could not take back. `None` if the service is not recorded.
-        8 => gaps: Option<Vec<String>>, since since::SERVICE_PAGES;
+        8 => gaps: Option<Vec<String>>, since ServicePages;
     }
 }
 

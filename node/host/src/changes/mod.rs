@@ -94,7 +94,7 @@ pub use store::Store;
 pub use unloaded::unloaded_edit;
 
 use crate::{
-    managers::{engines, programs},
+    managers::engines,
     secrets::{Mask, passwords::KnownPasswords},
     system::{FRESH, Facts, service_memory::wall_clock},
 };
@@ -121,9 +121,6 @@ use std::{
 };
 use store::{HISTORY, INCIDENTS, SERVICES};
 
-/// An edit is tested after it has rested for this long. Until then, someone may still work on it.
-const EDIT_RESTS: Duration = Duration::from_secs(300);
-
 /// The age of a time in the record.
 pub fn age_of(at: Timestamp) -> Duration {
     wall_clock().since(at)
@@ -140,8 +137,6 @@ pub struct Changes {
     saving: Arc<tokio::sync::Mutex<()>>,
     /// A copy of those in the recorder, because neither a check nor a start may wait for a scan.
     known_services: Mutex<Services>,
-    /// The time of the latest edit that was tested, for each service.
-    tested: Mutex<BTreeMap<String, Timestamp>>,
     runs: Mutex<Runs>,
     /// With the times of the stored history and services that it shows.
     timeline: Mutex<([Option<SystemTime>; 2], Vec<TimelineEvent>)>,
@@ -167,7 +162,6 @@ impl Changes {
             store,
             private,
             texts: tokio::sync::Mutex::default(),
-            tested: Mutex::default(),
             runs: Mutex::default(),
             timeline: Mutex::default(),
             coverage: Mutex::default(),
@@ -532,31 +526,5 @@ impl Changes {
         }
         facts.forget();
         Ok(done)
-    }
-
-    /// For a mesh that can't report risks yet. Tests each edit that is not loaded once, and returns a warning for each bad one.
-    pub async fn invalid_edits(&self, facts: &Facts) -> Result<Vec<String>, String> {
-        let (pending, mut warnings) = (self.recorder.lock().await.pending.clone(), Vec::new());
-        for (name, (at, subject)) in
-            pending.into_iter().filter(|(_, (at, _))| wall_clock().since(*at) >= EDIT_RESTS)
-        {
-            if self.tested.lock().insert(name.clone(), at) == Some(at) {
-                continue;
-            }
-            let Some(service) = self
-                .services()
-                .await
-                .remove(&name)
-                .filter(|it| !it.is_container && !programs::is_program(&name))
-            else {
-                continue;
-            };
-            if facts.active_unit(&name).await?.is_some()
-                && let Some(error) = reload::test(facts, &name, &service).await?
-            {
-                warnings.push(format!("{name} still runs, but would not start again: {error}. The last file that changed is {subject}."));
-            }
-        }
-        Ok(warnings)
     }
 }

@@ -57,7 +57,7 @@ pub(super) fn add(session: &Session, options: AddPowerOptions) -> Result<(), Fai
         sources.push(host_changes::with_labels(session, &host, &labels)?);
     }
     let neighbors = secrets::recipients(session, &Selector::default())?;
-    sources.push(secrets::sealed(session, account.document.clone(), &secret, &neighbors)?);
+    sources.push(secrets::sealed(account.document.clone(), &secret, &neighbors)?);
     documents::apply_sources(session, operator, sources, Vec::new(), change)?;
     if let Switch::FenceAgent { agent, .. } = account.provider.switch {
         format::message(&format!(

@@ -49,6 +49,7 @@ use crate::{
     stored::from_spec::written_document,
     test::Test,
 };
+use protocol_types::feature::Feature;
 use protocol_types::format::Format;
 use reader::{Reader, TomlTable};
 use std::{collections::BTreeMap, sync::Arc};
@@ -94,7 +95,7 @@ pub(crate) fn read(
     source: &Source,
     format: Option<Format>,
 ) -> Result<(Vec<Parsed>, Vec<Test>), Problems> {
-    if format.is_none_or(|format| format >= protocol_types::since::LARGE_MESHES)
+    if format.is_none_or(|format| format.has(Feature::LargeMeshes))
         && crate::host_index::file::Index::in_source(source).is_some()
     {
         return Ok(Default::default());

@@ -15,10 +15,8 @@ use crate::{
         field::Octal,
     },
 };
-use protocol_types::{
-    format::{Feature, Format},
-    since,
-};
+use protocol_types::feature::Feature;
+use protocol_types::format::Format;
 use std::{collections::BTreeMap, time::Duration};
 
 /// Each try of a waiting step is written to the log.
@@ -176,7 +174,7 @@ pub(crate) fn step(reader: &mut Reader<'_, '_>) -> Option<Step> {
     let action = action(reader);
     let repair = action.as_ref().and_then(Action::command).and_then(RepairCommand::of);
     if matches!(repair.and_then(RepairCommand::repair), Some(Repair::Revive | Repair::Heal)) {
-        reader.needs_format(since::HEALING.0, "run");
+        reader.needs_format(Feature::Healing.since().0, "run");
     }
     let by = worker(reader, action.as_ref());
     let settle = reader.duration("settle");

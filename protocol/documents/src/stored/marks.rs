@@ -6,9 +6,10 @@
 //! than a millisecond, and the stored types stay the same. Older formats drop the mark.
 
 use crate::{Document, On, Repeat, Runbook, Step, runbook::StepOptions};
+use protocol_types::feature::Feature;
 use protocol_types::{
     fault_injection::{self, InjectedBug},
-    format::{Feature, Format},
+    format::Format,
     outcome::Outcome,
 };
 use std::time::Duration;

@@ -8,7 +8,8 @@ use crate::{
     Ledger,
     incident::{Fact, Incident},
 };
-use protocol_types::{incident_state::IncidentState, outcome::Outcome, since, time::Timestamp};
+use protocol_types::feature::Feature;
+use protocol_types::{incident_state::IncidentState, outcome::Outcome, time::Timestamp};
 use std::time::Duration;
 
 const FIRST_WAIT: Duration = Duration::from_secs(15);
@@ -42,7 +43,7 @@ impl Ledger {
             || (incident.state == IncidentState::HandedOver
                 && self.check_brake(incident).is_ok()
                 && self.has_skipped_start(incident));
-        let is_possible = self.format >= since::SERVICES
+        let is_possible = self.has(Feature::Services)
             && incident.ladder().is_none()
             && incident.restarts < TRIES_MAX;
         let wait = wait_after_failed_starts(if has_recovered { 0 } else { incident.restarts });
@@ -68,7 +69,7 @@ impl Ledger {
 
     /// Whether this step only asks for a start that a recipe has declined.
     pub fn may_skip_start(&self, step: &protocol_documents::Step) -> bool {
-        self.format >= since::RELEASES
+        self.has(Feature::Releases)
             && step.is_built_in_repair()
             && !step.is_undo()
             && step.approve.is_some()

@@ -1,12 +1,12 @@
 //! Switches the mesh to a newer format when all hosts support it.
 
 use crate::{Ledger, documents::before_marks::mark_written_values};
-use protocol_records::{Record, proposal::Proposal};
+use protocol_records::{Record, Trigger, proposal::Proposal};
+use protocol_types::feature::Feature;
 use protocol_types::{
-    format::{Feature, Format},
+    format::Format,
     refusal::Refusal,
     schedule::{Schedule, older_formats},
-    since,
 };
 
 impl Ledger {
@@ -16,12 +16,12 @@ impl Ledger {
     }
 
     /// Whether the format of the mesh has this feature.
-    pub const fn has(&self, feature: Feature) -> bool {
+    pub(crate) const fn has(&self, feature: Feature) -> bool {
         self.format.has(feature)
     }
 
     /// Refuses what not all hosts of the mesh understand yet.
-    pub fn check_feature(&self, feature: Feature) -> Result<(), Refusal> {
+    pub(crate) fn check_feature(&self, feature: Feature) -> Result<(), Refusal> {
         let format = self.format;
         let why = || format!("the mesh still uses format {format}: upgrade all hosts first");
         self.has(feature).then_some(()).ok_or_else(|| Refusal::Forbidden { why: why() })
@@ -33,15 +33,47 @@ impl Ledger {
             .or_else(|refusal| older_formats::accept(schedule).then_some(()).ok_or(refusal))
     }
 
-    /// Refuses a record that an older release in the mesh could not read.
-    pub fn check_readable(&self, record: &Record) -> Result<(), Refusal> {
+    /// Refuses a pause of a host that an older leader in the mesh would ignore.
+    pub fn check_local_pause(&self) -> Result<(), Refusal> {
+        self.check_feature(Feature::LocalPause)
+    }
+
+    /// Whether each witness understands a probe with a longer time limit.
+    pub const fn has_far_probes(&self) -> bool {
+        self.has(Feature::CertainSilence)
+    }
+
+    /// Refuses a new record that some host of the mesh could not read. That host would never get past it.
+    pub fn check_writable(&self, record: &Record) -> Result<(), Refusal> {
+        record.check_format(self.format)?;
+        if let Record::Opened { trigger: Trigger::Unhandled { .. }, .. } = record {
+            self.check_feature(Feature::NoHiddenFailure)
+        } else if let Record::Held { refusal, .. } | Record::Skipped { refusal, .. } = record
+            && matches!(
+                refusal,
+                Refusal::StillStarting { .. }
+                    | Refusal::OneAtATime { .. }
+                    | Refusal::SlowedDown { .. }
+                    | Refusal::HostAnswers { .. }
+                    | Refusal::Paused { .. }
+                    | Refusal::AwaitingHost { .. }
+            )
+        {
+            self.check_feature(Feature::TimeToStart)
+        } else {
+            self.check_readable(record)
+        }
+    }
+
+    /// The part of that check which the ledger repeats when it applies a record.
+    fn check_readable(&self, record: &Record) -> Result<(), Refusal> {
         let has_later_action = matches!(record, Record::Ordered { order } if order.order.action.is_later())
             || matches!(record, Record::Proposed { proposal }
                 if matches!(&**proposal, Proposal::Order(order) if order.order.action.is_later()));
         if has_later_action {
             self.check_feature(Feature::FleetCommands)
         } else if let Record::HostPaused { .. } = record {
-            self.check_feature(Feature::LocalPause)
+            self.check_local_pause()
         } else if let Record::ReplacementOffered { .. } | Record::PeerReplaced { .. } = record {
             self.check_feature(Feature::StepOptions)
         } else if let Record::ClockCorrected { .. } = record {
@@ -87,8 +119,8 @@ pub(crate) fn raise_format(ledger: &mut Ledger, record: &Record) {
         let from = std::mem::replace(&mut ledger.format, common);
         // A new mesh has the oldest format until its first start, but no documents.
         if (from > Format::OLDEST || ledger.documents.revision() > 0)
-            && from < since::STABLE_SELECTION
-            && common >= since::STABLE_SELECTION
+            && !from.has(Feature::StableSelection)
+            && common.has(Feature::StableSelection)
         {
             ledger.upgraded_from = Some(from);
             crate::name_labels::keep_selections(
@@ -111,7 +143,7 @@ pub(crate) fn raise_format(ledger: &mut Ledger, record: &Record) {
 /// Tells the stores which rules apply. They follow from the format and the documents, so a
 /// snapshot doesn't contain them.
 pub(crate) fn follow_settings(ledger: &mut Ledger) {
-    ledger.documents.compares_specs = ledger.format >= since::SPECS;
+    ledger.documents.compares_specs = ledger.has(Feature::Specs);
     ledger.job_store.has_later_rules = ledger.has(Feature::JobRules);
     ledger.alerts.lifetime =
         ledger.has(Feature::MoreForms).then(|| ledger.documents.alert_lifetime());

@@ -11,6 +11,7 @@ use crate::{
     repair_rules,
 };
 use protocol_documents::repair::{heals_unasked, needs_finding};
+use protocol_types::feature::Feature;
 use protocol_types::{id::Name, incident_state::IncidentState, refusal::Refusal, time::Timestamp};
 use std::{collections::BTreeSet, time::Duration};
 
@@ -51,7 +52,7 @@ pub(crate) fn recipients_of_hold(
 
 /// Whether a pause or a freeze holds back nothing but a question about a site. No repair is to be waited for.
 fn only_asks(ledger: &Ledger, incident: &Incident) -> bool {
-    ledger.format >= protocol_types::since::CHANGES
+    ledger.has(Feature::Changes)
         && matches!(incident.held, Some(Refusal::Paused { .. } | Refusal::Frozen { .. }))
         && incident.plan.as_ref().is_some_and(|plan| plan.steps.iter().all(needs_finding))
         && incident.next_step().is_some_and(|step| !heals_unasked(step))

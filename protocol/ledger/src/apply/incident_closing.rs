@@ -10,11 +10,10 @@ use crate::{
     repair_results, storm_brake,
 };
 use protocol_records::{DeliveryStatus, Trigger};
+use protocol_types::feature::Feature;
 use protocol_types::{
-    format::Feature,
     id::{IncidentId, Name},
     incident_state::IncidentState,
-    since,
     time::Timestamp,
 };
 use std::collections::BTreeSet;
@@ -36,7 +35,7 @@ pub(crate) fn resolve(
         return Ok(Effect::Done);
     }
     let credits_success = ledger.has(Feature::TimeToStart);
-    let is_exact = ledger.format >= since::CHANGES;
+    let is_exact = ledger.has(Feature::Changes);
     let incident = ledger.incidents.still_open(id)?;
     incident.is_idle()?;
     incident.note(context.at, context.by, Fact::Resolved(trigger.to_owned()));
@@ -79,7 +78,7 @@ pub(crate) fn resolve(
     // If the job still has the problem, it has to be reported again. But who removes its host knows why it is missed.
     let trigger = ledger.incidents.all.get(&id).map(|incident| incident.trigger.clone());
     if let Some(trigger) = trigger {
-        let is_known = ledger.format >= since::TRUE_MESSAGES
+        let is_known = ledger.has(Feature::TrueMessages)
             && jobs::apply::has_lost_own_host(ledger, &trigger, peer);
         let telling = if is_known { Telling::Closed } else { Telling::Anew };
         jobs::apply::notify_of_job(ledger, &trigger, telling);

@@ -18,6 +18,7 @@ use crate::{
 };
 use protocol_documents::{Step, spec::ProbeSpec};
 use protocol_records::{Trigger, attempt_report::EvidenceSummary};
+use protocol_types::feature::Feature;
 use protocol_types::{
     id::{IncidentId, PeerId},
     incident_state::IncidentState,
@@ -406,9 +407,8 @@ pub(crate) fn skip_step(
     let returning = matches!(refusal, Refusal::Returning { .. }) && incident.trigger.is_silence();
     // Only the affected host knows whether it has something to undo, and whether a restart could help.
     let is_needless = incident.next_step().is_some_and(|step| {
-        use protocol_types::since::{CHANGES, SERVING};
-        (ledger.format >= CHANGES && step.is_undo())
-            || (ledger.format >= SERVING && step.is_restart())
+        (ledger.has(Feature::Changes) && step.is_undo())
+            || (ledger.has(Feature::Serving) && step.is_restart())
             || ledger.may_skip_start(step)
     });
     let seen = nobody || returning || is_needless;

@@ -7,12 +7,12 @@ use crate::{
 };
 use protocol_documents::{By, Ladder, Runbook, Scope, ladder::PLAN_STEPS_MAX};
 use protocol_records::{Failing, Trigger};
+use protocol_types::feature::Feature;
 use protocol_types::{
     document_key::{DocumentKey, DocumentKind},
     id::{IncidentId, Labels, Name, PeerId},
     outcome::Part,
     refusal::Refusal,
-    since,
     time::Timestamp,
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -100,7 +100,7 @@ pub(crate) fn ladder_plan_for_silence(
 /// If all hosts of a ladder are silent, no check says that its higher levels work. So once a person lets neighbors act,
 /// the first of their incidents starts at level 1. The others wait for it.
 pub(crate) fn rebuild_lost_ladders(ledger: &mut Ledger) {
-    if ledger.format < since::PROTECTION {
+    if !ledger.has(Feature::Protection) {
         return;
     }
     let plans = ledger.documents.ladder_specs().filter_map(|ladder| plan_for_loss(ledger, ladder));

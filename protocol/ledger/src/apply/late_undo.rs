@@ -6,7 +6,8 @@ use crate::{
     outcome::{Context, Effect, Outcome},
 };
 use protocol_documents::Step;
-use protocol_types::{id::IncidentId, incident_state::IncidentState, refusal::Refusal, since};
+use protocol_types::feature::Feature;
+use protocol_types::{id::IncidentId, incident_state::IncidentState, refusal::Refusal};
 
 /// A host can find a change, and lose it again before the question.
 const RETURNS_MAX: u32 = 3;
@@ -20,7 +21,7 @@ impl Ledger {
             incident.state == IncidentState::Waiting && incident.asked.is_some()
         };
         if !waits
-            || self.format < since::RELEASES
+            || !self.has(Feature::Releases)
             || incident.ladder().is_some()
             || !incident.approved.is_empty()
         {

@@ -9,8 +9,8 @@ use crate::{
     outcome::{Context, Effect, Outcome},
 };
 use protocol_documents::{Channel, Notifier, Runbook, Severity, Step};
+use protocol_types::feature::Feature;
 use protocol_types::{
-    format::Feature,
     id::{IncidentId, Labels, Name},
     refusal::Refusal,
     time::Timestamp,

@@ -14,8 +14,8 @@ use protocol_records::{
     Trigger,
     operator_command::{Action, SignedOrder},
 };
+use protocol_types::feature::Feature;
 use protocol_types::{
-    format::Feature,
     id::{IncidentId, Name, PeerId},
     operators::Scope,
     refusal::Refusal,

@@ -6,9 +6,9 @@ use crate::{
     incident_store::IncidentStore,
 };
 use protocol_records::{self as record, ProbeResult};
+use protocol_types::feature::Feature;
 use protocol_types::{
     fault_injection::{self, InjectedBug},
-    format::Feature,
     id::PeerId,
     refusal::Refusal,
 };

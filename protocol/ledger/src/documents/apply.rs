@@ -19,9 +19,9 @@ use protocol_documents::{
     spec::{JobSpec, ProbeSpec},
     validate::parse_bundle_in,
 };
+use protocol_types::feature::Feature;
 use protocol_types::{
     document_key::{DocumentKey, DocumentKind},
-    format::Feature,
     refusal::Refusal,
 };
 use std::collections::BTreeMap;

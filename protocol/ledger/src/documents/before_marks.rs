@@ -6,7 +6,7 @@ use protocol_documents::{
     parse::part::Parsed,
     problem::{Problem, Problems},
 };
-use protocol_types::format::Feature;
+use protocol_types::feature::Feature;
 
 /// Makes documents what all hosts of the mesh read from their texts.
 pub(crate) fn in_own_format(

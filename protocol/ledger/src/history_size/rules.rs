@@ -5,7 +5,8 @@ use crate::{
     history_size::{GROWTH_BYTES_MAX, HISTORY_BYTES_MAX},
 };
 use protocol_records::Entry;
-use protocol_types::{codec, format::Feature, time::Timestamp};
+use protocol_types::feature::Feature;
+use protocol_types::{codec, time::Timestamp};
 
 /// What a record adds to an incident beside its own content, such as entries of the timeline.
 const OVERHEAD_BYTES: u64 = 64;

@@ -16,6 +16,7 @@ use crate::{
 };
 use protocol_documents::{Jobs, spec::ProbeSpec};
 use protocol_records::{Silence, Trigger};
+use protocol_types::feature::Feature;
 use protocol_types::{
     id::{IncidentId, Name, PeerId},
     job::{JobEvent, JobRef, Ping, Signal, is_host},
@@ -153,7 +154,7 @@ pub(crate) fn notify_of_job(ledger: &mut Ledger, trigger: &Trigger, telling: Tel
 /// Records the report about a job that no check selects, so that people can vote on it.
 pub(crate) fn allow_votes(ledger: &mut Ledger, job: &str) {
     let at = ledger.last_at;
-    if ledger.format() >= protocol_types::since::DAILY_USE
+    if ledger.has(Feature::DailyUse)
         && let Some(job) = ledger.job_store.find_mut(&JobRef::Name(job.to_owned()))
     {
         job.quiet = Some(Quiet::told(job.quiet, at));

@@ -105,7 +105,7 @@ pub struct JobStore {
     gone: expiry::Gone,
     rules: rules::RuleIndex,
     pub(crate) carried: ping_dedup::RecentBatches,
-    /// Whether the format of the mesh has [`JobRules`](protocol_types::format::Feature::JobRules).
+    /// Whether the format of the mesh has [`JobRules`](protocol_types::feature::Feature::JobRules).
     #[serde(skip)]
     pub(super) has_later_rules: bool,
 }

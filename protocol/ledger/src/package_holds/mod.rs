@@ -10,7 +10,6 @@ use protocol_types::{
     id::{IncidentId, PeerId},
     numbered,
     shared_change::Packages,
-    since,
     time::Timestamp,
 };
 use serde::{Deserialize, Serialize};
@@ -44,8 +43,8 @@ numbered! {
     /// Each slice contains it too, so each change is sent to all hosts.
     pub(crate) struct HoldStore {
         /// Oldest first, with those that have ended lately.
-        1 => holds: Vec<PackageHold>, since since::SHARED_CHANGES;
+        1 => holds: Vec<PackageHold>, since SharedChanges;
         /// The holds that don't end by themselves, by their numbers.
-        2 => reviews: BTreeMap<u64, HoldReview>, since since::LASTING_GUARDS;
+        2 => reviews: BTreeMap<u64, HoldReview>, since LastingGuards;
     }
 }

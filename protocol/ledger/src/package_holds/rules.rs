@@ -11,11 +11,11 @@ use protocol_documents::{Selector, spec::guard::Guard};
 use protocol_records::updates::{
     BadPackages, HoldReview, HoldStage, TRIALS_MAX, Trials, UpdateProgress,
 };
+use protocol_types::feature::Feature;
 use protocol_types::{
     id::{IncidentId, Name},
     refusal::Refusal,
     shared_change::is_plain_package,
-    since,
     time::Timestamp,
 };
 use std::time::Duration;
@@ -101,7 +101,7 @@ pub(crate) fn review_active_holds(ledger: &mut Ledger) {
     for hold in shared
         .holds
         .iter()
-        .filter(|it| ledger.last_at < it.until && ledger.format >= since::LASTING_GUARDS)
+        .filter(|it| ledger.last_at < it.until && ledger.format.has(Feature::LastingGuards))
     {
         shared.reviews.entry(hold.number).or_default();
     }
@@ -128,7 +128,7 @@ pub fn extension_selector() -> Selector {
 }
 
 pub(crate) fn is_extension(ledger: &Ledger, selector: &Selector) -> bool {
-    ledger.format >= since::LASTING_GUARDS && *selector == extension_selector()
+    ledger.has(Feature::LastingGuards) && *selector == extension_selector()
 }
 
 pub(crate) fn extend(ledger: &mut Ledger, name: &Name, until: Timestamp) -> Outcome {

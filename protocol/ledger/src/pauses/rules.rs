@@ -12,10 +12,10 @@ use protocol_records::{
     Trigger,
     pause::{Pause, PauseSource},
 };
+use protocol_types::feature::Feature;
 use protocol_types::{
     id::PeerId,
     refusal::Refusal,
-    since,
     time::{Timestamp, format_span},
 };
 use std::time::Duration;
@@ -95,7 +95,7 @@ pub(crate) fn pause_host(
     let old = own.by_source.insert(pause.source, (pause.clone(), until));
     if pause.source == PauseSource::Manual
         && !pause.lasts.is_zero()
-        && ledger.format >= since::TRUE_MESSAGES
+        && ledger.format.has(Feature::TrueMessages)
     {
         ledger.paused_at.retain(|peer, _| roster.member(*peer).is_some());
         ledger.paused_at.insert(peer, until.moved_back(Timestamp::default(), pause.lasts));

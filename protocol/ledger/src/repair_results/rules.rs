@@ -9,12 +9,11 @@ use crate::{
     standing_approvals::rules::used_approval,
 };
 use protocol_records::Trigger;
+use protocol_types::feature::Feature;
 use protocol_types::{
-    format::Feature,
     id::{IncidentId, Name},
     recurrence::Recurrence,
     refusal::Refusal,
-    since,
     time::Timestamp,
 };
 use std::{collections::BTreeMap, time::Duration};
@@ -56,11 +55,7 @@ impl Incident {
 impl Ledger {
     /// The name under which the repairs of this incident recur. Each item of a check has its own.
     pub(crate) fn series_of(&self, incident: &Incident) -> Option<Name> {
-        if self.format >= since::CHANGES {
-            incident.runbook_and_item()
-        } else {
-            own_repair(incident)
-        }
+        if self.has(Feature::Changes) { incident.runbook_and_item() } else { own_repair(incident) }
     }
 }
 
@@ -71,7 +66,7 @@ pub(crate) fn count_helpful(ledger: &mut Ledger, id: IncidentId, at: Timestamp) 
         return;
     };
     ledger.repair_results.useless.remove(&runbook);
-    let is_exact = ledger.format >= since::CHANGES;
+    let is_exact = ledger.has(Feature::Changes);
     let incident = ledger.incidents.all.get(&id);
     if is_exact && incident.is_some_and(Incident::went_to_a_person) {
         return;
@@ -85,7 +80,7 @@ pub(crate) fn count_helpful(ledger: &mut Ledger, id: IncidentId, at: Timestamp) 
     let is_hourly =
         extend(&mut ledger.repair_results.recurring, key.clone(), at, HOUR) == RECURRING_AT;
     let mut is_new = false;
-    if ledger.format >= since::HEALING {
+    if ledger.has(Feature::Healing) {
         ledger.recurrences.retain(|_, it| it.count(at) > 0);
         let own = ledger.recurrences.entry(key).or_default();
         own.add(at);

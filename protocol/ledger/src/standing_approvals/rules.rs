@@ -8,10 +8,10 @@ use crate::{
     recent_repairs::HOUR,
 };
 use protocol_documents::{parse::standing_approval::StandingApproval, repair::repair_kind};
+use protocol_types::feature::Feature;
 use protocol_types::{
     healing::{RepairClaim, RepairKind},
     id::{IncidentId, PeerId},
-    since,
     time::Timestamp,
 };
 use std::fmt;
@@ -49,7 +49,7 @@ fn identity(approval: &StandingApproval) -> Identity {
 }
 
 pub fn standing_approvals_of(ledger: &Ledger, peer: PeerId) -> &[StandingApproval] {
-    let host = ledger.roster().member(peer).filter(|_| ledger.format() >= since::HEALING);
+    let host = ledger.roster().member(peer).filter(|_| ledger.has(Feature::Healing));
     let spec = host.and_then(|it| ledger.documents().host_spec(&it.info().name));
     spec.map_or(&[], |it| &it.standing_approvals)
 }

@@ -13,13 +13,13 @@ use crate::{
 };
 use protocol_documents::{By, Document, Runbook, Step, spec::OnSpec};
 use protocol_records::Trigger;
+use protocol_types::feature::Feature;
 use protocol_types::{
     document_key::DocumentKey,
     id::{IncidentId, PeerId},
     incident_state::IncidentState,
     refusal::Refusal,
     silence::Silence,
-    since,
     time::Timestamp,
 };
 use std::{
@@ -48,7 +48,7 @@ impl Ledger {
 
     /// The silent hosts whose whole site or zone is silent.
     pub fn in_silent_places(&self, silent: &BTreeSet<PeerId>) -> BTreeSet<PeerId> {
-        if self.format < since::PROTECTION || silent.len() < ZONE_PEERS_MIN {
+        if !self.has(Feature::Protection) || silent.len() < ZONE_PEERS_MIN {
             return BTreeSet::new();
         }
         let mut found: BTreeMap<Place<'_>, (usize, Vec<PeerId>)> = BTreeMap::new();
@@ -74,7 +74,7 @@ impl Ledger {
 
     /// A written `storm_calm` says when neighbors may act.
     pub fn waits_for_silent_places(&self) -> bool {
-        self.format >= since::PROTECTION && !self.documents.mesh_spec().has_storm_calm
+        self.has(Feature::Protection) && !self.documents.mesh_spec().has_storm_calm
     }
 
     /// The runbooks and ladders that would wait if a place were cut off.

@@ -1,6 +1,7 @@
 //! Alarms: problems with the data of the mesh itself. A host reports them directly and without an
 //! incident, because the log may be the problem.
 
+mod old_hosts;
 pub mod state;
 
 use super::{
@@ -60,6 +61,7 @@ impl Agent {
         if self.context.ledger.frozen().is_none() {
             self.set_alarm(Alarm::DataLost, None);
         }
+        self.watch_old_hosts(now);
         for (alarm, text) in self.context.alarms.clone() {
             // All hosts see both epochs. A side without a leader reports its missing quorum.
             if alarm != Alarm::TwoEpochs || self.context.raft_status.leads {
@@ -110,7 +112,7 @@ impl Agent {
             number: (*number)?,
             news,
             about,
-            problem: if alarm.is_of_the_leader() {
+            problem: if alarm.is_of_the_mesh() {
                 about.to_owned()
             } else {
                 format!("{host}/{about}")

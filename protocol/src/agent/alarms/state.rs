@@ -20,13 +20,15 @@ word_enum! {
         /// The leader makes no progress in an event stream.
         StreamStuck = "stream-stuck",
         LedgerLarge = "ledger-large",
+        /// Most repairs are off until all hosts are upgraded.
+        OldHosts = "old-hosts",
     }
 }
 
 impl Alarm {
-    /// Whether the problem is one of the mesh, which its current leader reports.
-    pub(super) const fn is_of_the_leader(self) -> bool {
-        matches!(self, Self::TwoEpochs | Self::StreamStuck | Self::LedgerLarge)
+    /// Whether the problem is one of the mesh, which changing hosts report.
+    pub(super) const fn is_of_the_mesh(self) -> bool {
+        matches!(self, Self::TwoEpochs | Self::StreamStuck | Self::LedgerLarge | Self::OldHosts)
     }
 }
 

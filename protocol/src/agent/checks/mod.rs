@@ -21,7 +21,6 @@ pub(crate) mod suspended;
 use crate::{
     document::spec::CheckSpec,
     types::{
-        format::{Feature, Format},
         health_report::{CheckState, SUMMARY_BYTES_MAX, Verification},
         id::{IncidentId, Name},
         numbered::is_default,
@@ -111,8 +110,6 @@ pub struct CheckScheduler {
     tracked: BTreeMap<Name, ScheduledCheck>,
     removed: removed_sites::RemovedSites,
     seed: u64,
-    /// The format of the mesh, which decides about the defaults.
-    format: Format,
 }
 
 impl CheckScheduler {
@@ -267,10 +264,8 @@ impl CheckScheduler {
             tracked.verifying = Some(new);
             tracked.events.end_grace();
             tracked.due = mono;
-            if self.format.has(Feature::TimeToStart) {
-                // The step may have started a service that this check depends on.
-                tracked.bad_from = tracked.bad_from.map(|_| mono);
-            }
+            // The step may have started a service that this check depends on.
+            tracked.bad_from = tracked.bad_from.map(|_| mono);
         }
     }
 
@@ -289,7 +284,7 @@ impl CheckScheduler {
         self.removed.record(name, [&tracked.details, &details], mono);
         tracked.hear(began, mono);
         tracked.has_passed |= result == Verdict::Pass;
-        if tracked.history.take(result) && self.format.has(Feature::NoHiddenFailure) {
+        if tracked.history.take(result) {
             tracked.history.end_if_dead(tracked.check.runs_to_fail());
         }
         let flapping = tracked.history.flaps() && tracked.check.flapping;
@@ -299,7 +294,7 @@ impl CheckScheduler {
             tracked.bad_in_row = tracked.bad_in_row.max(tracked.check.runs_to_fail());
         }
         let verdict = tracked.count(result);
-        let verified = tracked.verified(self.format, result, began, mono);
+        let verified = tracked.verified(result, began, mono);
         if let Some(verdict) = verdict {
             let known = tracked.state.as_ref().and_then(|state| state.verified);
             // The service is starting until enough runs agree on something else.
@@ -551,7 +546,6 @@ impl ScheduledCheck {
     /// What this run says about the repair that is being verified.
     fn verified(
         &mut self,
-        format: Format,
         result: Verdict,
         began: Duration,
         mono: Duration,
@@ -568,7 +562,7 @@ impl ScheduledCheck {
         if !settled && mono < verifying.settled_at {
             self.due = self.due.min(verifying.settled_at);
             // After a pass, `pass_after` counts runs at their usual interval.
-            if !good && format.has(Feature::TimeToStart) {
+            if !good {
                 let pause = mono.saturating_sub(verifying.from) / RECHECK_PARTS;
                 self.due = self.due.min(mono + pause.max(RECHECK_MIN));
             }

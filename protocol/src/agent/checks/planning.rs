@@ -6,14 +6,11 @@ use crate::{
     document::spec::{CheckSpec, ProbeSpec},
     ledger::incident::Subject,
     record::Trigger,
-    types::{
-        format::Feature, id::Name, incident_state::IncidentState, outcome::Outcome, time::Now,
-    },
+    types::{id::Name, incident_state::IncidentState, outcome::Outcome, time::Now},
 };
 
 impl Agent {
     pub(in crate::agent) fn run_checks(&mut self, now: Now, out: &mut Vec<Output>) {
-        self.checks.format = self.context.ledger.format();
         self.notice_boot();
         let revision = self.context.ledger.documents().revision();
         let mut removed = false;
@@ -169,7 +166,6 @@ impl Agent {
                 );
             }
             if incident.peer == me
-                && self.context.ledger.has(Feature::FleetCommands)
                 && incident.is_in_rollout()
                 && !std::mem::replace(&mut has_canary, true)
             {
@@ -225,8 +221,7 @@ impl Agent {
         name: &Name,
         observation: Observation,
     ) {
-        let is_active = self.context.ledger.has(Feature::ServiceEvents);
-        let Some(tracked) = self.checks.tracked.get_mut(name).filter(|_| is_active) else { return };
+        let Some(tracked) = self.checks.tracked.get_mut(name) else { return };
         match observation {
             Observation::Crash => tracked.finds_crash(),
             // The result of the run says it again.

@@ -10,7 +10,6 @@ use crate::{
     ledger::incident::Incident,
     record::Trigger,
     types::{
-        format::Feature,
         health_report::STARTING,
         id::{Labels, Name, PeerId},
         report::CheckDetails,
@@ -31,18 +30,6 @@ impl Agent {
         mut details: CheckDetails,
     ) -> bool {
         let at = self.context.clock.now(now);
-        let lists_items =
-            self.checks.tracked.get(name).is_some_and(|one| one.check.items().is_some());
-        if lists_items && !self.context.ledger.has(Feature::ServiceEvents) {
-            let why = "a pattern needs format 6: upgrade all hosts first";
-            return self.checks.record_run(
-                name,
-                Verdict::Unknown,
-                (why, CheckDetails::default()),
-                now.mono,
-                at,
-            );
-        }
         let passed = self.checks.tracked.get(name).filter(|_| result == Verdict::Pass);
         if let Some(why) = passed.and_then(|tracked| quiet_time::objection(&self.context, tracked))
         {
@@ -74,7 +61,7 @@ impl Agent {
         summary: &str,
         details: &CheckDetails,
     ) -> Option<String> {
-        if result == Verdict::Pass || !self.context.ledger.has(Feature::TimeToStart) {
+        if result == Verdict::Pass {
             return None;
         }
         let tracked = self.checks.tracked.get(name)?;
@@ -133,7 +120,7 @@ impl CheckScheduler {
         tracked.hear(began, mono);
         tracked.bad_in_row = tracked.bad_in_row.saturating_add(1);
         tracked.good_in_row = 0;
-        let verified = tracked.verified(self.format, Verdict::Unknown, began, mono);
+        let verified = tracked.verified(Verdict::Unknown, began, mono);
         let state = tracked.state.as_ref();
         // A short reload does not change the verdict.
         let passes = state.is_some_and(|state| state.verdict == Verdict::Pass);

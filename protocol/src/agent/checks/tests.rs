@@ -97,7 +97,7 @@ fn check_runs_right_after_a_step_and_again_after_settling() {
     let verified = |own: &CheckScheduler| own.states()[&name()].verified;
     assert!(run(&mut own, 1, Verdict::Fail));
     assert!(verified(&own).is_some_and(|verified| !verified.settled));
-    assert_eq!(own.next_due(), Some(second(1) + settle), "runs again when the step has settled");
+    assert_eq!(own.next_due(), Some(second(1) + settle / 2), "runs again while the step settles");
     assert!(run(&mut own, 2, Verdict::Fail));
     assert!(verified(&own).is_some_and(|verified| verified.settled));
     own.verify(&name(), (IncidentId(9), 1), second(3), settle);

@@ -18,7 +18,6 @@ use crate::{
     ledger::incident::Subject,
     record::{ProbeResult, Trigger, WitnessReport},
     types::{
-        format::Feature,
         id::PeerId,
         incident_state::IncidentState,
         member::MemberStatus as Running,
@@ -391,9 +390,7 @@ impl AgentContext {
     /// because the kind has changed, the rest is a new silence.
     fn begin_of_silence(&self, peer: PeerId, suspected: Timestamp) -> Timestamp {
         let latest = self.ledger.incidents.latest_about(peer, Subject::Silence);
-        match latest.filter(|one| {
-            one.trigger.since() >= suspected && self.ledger.has(Feature::CertainSilence)
-        }) {
+        match latest.filter(|one| one.trigger.since() >= suspected) {
             Some(one) if one.state == IncidentState::Resolved => one.closed_at.unwrap_or(suspected),
             Some(one) => one.trigger.since(),
             None => suspected,

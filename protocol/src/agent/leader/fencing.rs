@@ -16,7 +16,6 @@ use crate::{
     ledger::incident::{Incident, NotificationKind},
     record::Record,
     types::{
-        format::Feature,
         outcome::Part,
         refusal::Refusal,
         silence::Silence,
@@ -56,7 +55,6 @@ impl AgentContext {
         cuts_power
             && part == Part::Act
             && incident.trigger.silence() == Some(Silence::Unreachable)
-            && self.ledger.has(Feature::CertainSilence)
             && !fault_injection::is_active(InjectedBug::FencedWithoutProbe)
     }
 

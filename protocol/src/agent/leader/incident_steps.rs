@@ -207,6 +207,9 @@ impl Leader {
             };
             return Some(Record::HandedOver { incident: id, reason });
         };
+        if let Err(refusal) = context.ledger.check_old_hosts(incident) {
+            return held(refusal);
+        }
         match context.skip_useless(incident, at) {
             Some(Ok(skipped)) => return Some(skipped),
             Some(Err(refusal)) => return held(refusal),

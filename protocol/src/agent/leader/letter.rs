@@ -18,7 +18,6 @@ use crate::{
     types::{
         healing::RepairKind,
         id::Labels,
-        since,
         time::{Now, Timestamp},
         verdict::Verdict,
     },
@@ -57,8 +56,7 @@ impl Agent {
         }
         timer.due = Some(now.mono + LOOK_EVERY);
         let (at, began_at) = (context.clock.now(now), week_began_at(&context.ledger));
-        if context.ledger.format() < since::RISKS
-            || began_at.is_some_and(|it| at < end_of_week(it))
+        if began_at.is_some_and(|it| at < end_of_week(it))
             || context.ledger.documents().mesh_spec().no_letter
             || context.view.peers().all(|peer| context.view.risks(peer).is_none())
         {

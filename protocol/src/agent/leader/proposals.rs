@@ -62,7 +62,7 @@ impl PendingProposals {
         });
     }
 
-    /// Proposes a decision, unless the same one is already pending.
+    /// Proposes a decision, unless the same one is already pending, or a host is too old to read it.
     pub(in crate::agent) fn propose(
         &mut self,
         context: &AgentContext,
@@ -75,6 +75,7 @@ impl PendingProposals {
         let can_wait = context.gossip_core().is_some()
             && matches!(entry.record, Record::Resolved { .. } | Record::Held { .. });
         if self.under_way.contains_key(&proposal)
+            || context.ledger.check_writable(&entry.record).is_err()
             || (can_wait && self.under_way.len() >= UNHURRIED_MAX)
         {
             return;

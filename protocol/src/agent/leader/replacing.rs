@@ -14,7 +14,6 @@ use crate::{
     ledger::incident::Incident,
     record::{Record, Trigger},
     types::{
-        format::Feature,
         id::PeerId,
         incident_state::IncidentState,
         outcome::Part,
@@ -34,7 +33,6 @@ impl AgentContext {
         let can_wait = step.reboot
             && incident.next_part == Part::Act
             && matches!(incident.trigger, Trigger::Operator { .. })
-            && self.ledger.has(Feature::FleetCommands)
             && self.raft_status.voters.len() >= 3;
         if can_wait { self.keeps_quorum(|peer| peer == incident.target_of(step)) } else { Ok(()) }
     }

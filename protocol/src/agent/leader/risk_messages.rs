@@ -20,7 +20,6 @@ use crate::{
     trigger::description::shortened,
     types::{
         id::{Labels, Name},
-        since,
         time::Now,
     },
 };
@@ -57,7 +56,8 @@ pub(super) fn recipients(
 impl Agent {
     pub(super) fn announce_risks(&mut self, now: Now, out: &mut Vec<Output>) {
         let state = &mut self.leader.risk_messages;
-        if now.mono < state.due || self.context.ledger.format() < since::RISKS {
+        // The log of an outdated mesh can't remember what was said.
+        if now.mono < state.due || self.context.ledger.format().is_outdated() {
             return;
         }
         state.due = now.mono + LOOK_EVERY;

@@ -10,8 +10,8 @@ use crate::{
     ledger::incident::{Attempt, Incident},
     record::Record,
     types::{
-        format::Feature, health_report::CheckState, id::Name, incident_state::IncidentState,
-        time::Timestamp, verdict::Verdict,
+        health_report::CheckState, id::Name, incident_state::IncidentState, time::Timestamp,
+        verdict::Verdict,
     },
 };
 use std::{ops::ControlFlow, time::Duration};
@@ -32,7 +32,7 @@ pub(super) fn await_other_checks(
     let Some(((first, last), host)) = attempts.zip(ledger.roster().member(incident.peer)) else {
         return ControlFlow::Continue(());
     };
-    if !is_awaited || !ledger.has(Feature::FleetCommands) {
+    if !is_awaited {
         return ControlFlow::Continue(());
     }
     let recovered_at = last.ended_at.unwrap_or(at).plus(incident.time_to_recover(ledger.format()));

@@ -16,7 +16,6 @@ use crate::{
     },
     record::{Record, Trigger, Unhandled},
     types::{
-        format::Feature,
         id::PeerId,
         time::{Now, Timestamp},
     },
@@ -51,7 +50,7 @@ impl UnhandledTimer {
         now: Now,
         out: &mut Vec<Output>,
     ) {
-        if now.mono < self.unhandled_due || !context.ledger.has(Feature::NoHiddenFailure) {
+        if now.mono < self.unhandled_due {
             return;
         }
         self.unhandled_due = now.mono + LOOKS_EVERY;

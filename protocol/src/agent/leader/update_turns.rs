@@ -18,7 +18,6 @@ use crate::{
         service_status::ServiceStatus,
         shared_change::{EditId, Packages, is_plain_package},
         silence::Silence,
-        since,
         time::Timestamp,
     },
 };
@@ -48,12 +47,12 @@ pub enum UpdateStage {
 
 numbered! {
     pub struct TurnRequest {
-        1 => packages: Packages, since since::SHARED_CHANGES;
-        2 => stage: UpdateStage, since since::SHARED_CHANGES;
+        1 => packages: Packages, since SharedChanges;
+        2 => stage: UpdateStage, since SharedChanges;
         /// With `Passed`: that says nothing about these.
-        3 => unloaded: Unloaded, since since::LASTING_GUARDS;
+        3 => unloaded: Unloaded, since LastingGuards;
         /// The request only says that the host serves with the versions of this hold, or with newer ones.
-        4 => proven_hold: Option<u64>, since since::LASTING_GUARDS;
+        4 => proven_hold: Option<u64>, since LastingGuards;
     }
 }
 
@@ -61,14 +60,14 @@ numbered! {
     /// With its defaults, the update needs no turn.
     pub struct Turn {
         /// The name of the host that goes first.
-        1 => waits_for: Option<String>, since since::SHARED_CHANGES;
-        2 => is_first: bool, since since::SHARED_CHANGES;
+        1 => waits_for: Option<String>, since SharedChanges;
+        2 => is_first: bool, since SharedChanges;
         /// The host must ask again.
-        3 => is_undecided: bool, since since::SHARED_CHANGES;
+        3 => is_undecided: bool, since SharedChanges;
         /// The host is first, but a new leader would not know that yet.
-        4 => is_unlogged: bool, since since::LASTING_GUARDS;
+        4 => is_unlogged: bool, since LastingGuards;
         /// Each package that its first host has not loaded yet, with that service and host.
-        5 => unproven: BTreeSet<(String, String, String)>, since since::LASTING_GUARDS;
+        5 => unproven: BTreeSet<(String, String, String)>, since LastingGuards;
     }
 }
 
@@ -98,7 +97,7 @@ impl UpdateTurns {
 
     /// The next difference from the log. Removals come first, because they make room.
     pub(super) fn unlogged(&self, context: &AgentContext) -> Option<UpdateProgress> {
-        if context.ledger.format() < since::LASTING_GUARDS || !self.has_read_log {
+        if !self.has_read_log {
             return None;
         }
         let logged = trials(&context.ledger);

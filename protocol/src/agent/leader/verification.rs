@@ -6,7 +6,6 @@ use crate::{
         context::AgentContext,
         failure_detector::suspicion::SuspicionTracker,
         leader::{aggregate_checks::LeaderChecks, appoint_voters, ladders, unhandled},
-        summary_wording,
     },
     document::{Action, Step, marks::TIME_TO_RECOVER, spec::CheckSpec},
     fault_injection::{self, InjectedBug},
@@ -15,7 +14,7 @@ use crate::{
     trigger,
     types::{
         document_key::{DocumentKey, DocumentKind},
-        format::Feature,
+        health_report::STARTING,
         id::{Name, PeerId},
         outcome::Outcome,
         refusal::Refusal,
@@ -171,7 +170,7 @@ impl AgentContext {
     /// Whether steps of a sequence are still in effect. A check that passes does not revert them, and
     /// neither does the removal of the host.
     pub(super) fn must_stay_open(&self, incident: &Incident) -> bool {
-        self.ledger.has(Feature::NoHiddenFailure) && incident.steps_in_effect().next().is_some()
+        incident.steps_in_effect().next().is_some()
     }
 
     /// Whether it is known that the last step did not help, so that the next one may run.
@@ -241,7 +240,7 @@ impl AgentContext {
     /// Refuses to go on while a service of this incident is starting, or one that it depends on.
     pub(super) fn has_started(&self, incident: &Incident, at: Timestamp) -> Result<(), Refusal> {
         // The steps of a sequence may need a service that does not run.
-        if !incident.may_clear() || !self.ledger.has(Feature::TimeToStart) {
+        if !incident.may_clear() {
             return Ok(());
         }
         let starting = incident.trigger.checks(incident.peer).find_map(|(peer, check)| {
@@ -257,7 +256,7 @@ impl AgentContext {
             matches!(incident.trigger, Trigger::Operator { .. }) && incident.attempts.is_empty();
         match starting.filter(|_| !is_ordered) {
             Some((check, state)) => {
-                let summary = summary_wording::why_starting(&state.summary).to_owned();
+                let summary = state.summary.trim_start_matches(STARTING).to_owned();
                 Err(Refusal::StillStarting { check: check.clone(), summary })
             }
             None => {
@@ -287,8 +286,7 @@ impl AgentContext {
         let known = self.ledger.roster().member(peer).zip(self.ledger.check_spec_for(peer, check));
         let Some((member, known)) = known else { return false };
         let report = self.view.report(peer).filter(|it| it.generation == member.info().generation);
-        self.ledger.has(Feature::TimeToStart)
-            && member.since > incident.opened_at
+        member.since > incident.opened_at
             && at < member.since.plus(known.timeout).plus(VERIFY_GRACE)
             && report.is_none_or(|report| !report.checks.contains_key(check))
     }

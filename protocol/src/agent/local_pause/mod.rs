@@ -11,7 +11,6 @@ use crate::{
         pause::{Pause, PauseSource},
     },
     types::{
-        format::Feature,
         id::PeerId,
         refusal::Refusal,
         time::{Now, Timestamp},
@@ -28,7 +27,7 @@ const HIDDEN_FOR: Duration = Duration::from_secs(180);
 impl Agent {
     /// Starts, changes or ends a pause of this host. `left` is the part of it that is not over yet.
     pub fn pause(&mut self, now: Now, pause: Pause, left: Duration) -> Result<(), Refusal> {
-        self.context.ledger.check_feature(Feature::LocalPause)?;
+        self.context.ledger.check_local_pause()?;
         pause.validate().map_err(|why| Refusal::Forbidden { why: why.to_string() })?;
         if pause.source == PauseSource::Operator {
             return Err(Refusal::Forbidden {

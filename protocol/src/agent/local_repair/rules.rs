@@ -91,6 +91,7 @@ impl Agent {
             return Err(Refusal::PeerNotRunning);
         }
         self.context.check_runbook(incident)?;
+        self.context.ledger.check_old_hosts(incident)?;
         self.context.check_not_paused(incident, now)?;
         if let Some(step) = incident.next_step() {
             self.context.check_not_left_to_others(incident, step)?;

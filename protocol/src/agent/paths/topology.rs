@@ -3,7 +3,7 @@
 use super::facts::{self, Path};
 use crate::{
     agent::context::AgentContext,
-    types::{id::PeerId, since, time::Timestamp},
+    types::{id::PeerId, time::Timestamp},
 };
 use std::{collections::BTreeMap, net::SocketAddr};
 
@@ -125,15 +125,9 @@ impl AgentContext {
 
     /// The hosts whose agents still talk, although nothing new gets in any more.
     pub(in crate::agent) fn closed_hosts(&self) -> BTreeMap<PeerId, Timestamp> {
-        let surveys = |voter| {
-            self.ledger
-                .roster()
-                .member(voter)
-                .is_some_and(|it| it.info().run.format >= since::PATHS)
-        };
         let named = self.live_voters().filter_map(|voter| self.view.paths.get(&voter));
         let closed = named.flat_map(BTreeMap::keys).filter(|peer| {
-            let others = self.live_voters().filter(|it| it != *peer && surveys(*it)).count();
+            let others = self.live_voters().filter(|it| it != *peer).count();
             self.is_live(**peer) && self.closed_for(**peer).count() >= others.min(VOTERS_FOR_CLOSED)
         });
         closed.filter_map(|peer| Some((*peer, self.closed_for(*peer).min()?))).collect()

@@ -3,10 +3,7 @@
 use crate::{
     agent::context::AgentContext,
     document::Notifier,
-    types::{
-        id::{Name, PeerId},
-        since,
-    },
+    types::id::{Name, PeerId},
 };
 
 /// The fact with the notifiers whose secrets a host lacks: `NOTIFIER=SECRET`, separated by spaces.
@@ -37,7 +34,7 @@ impl AgentContext {
 
     /// The hosts to ask in turn if this one can't deliver a message. They only listen to hosts that may vote.
     pub fn couriers(&self, notifier: &Name) -> Vec<PeerId> {
-        if self.ledger.format() < since::PROTECTION || !self.ledger.may_vote(self.info.id) {
+        if !self.ledger.may_vote(self.info.id) {
             return Vec::new();
         }
         let mut others = self.gossiping_members();

@@ -4,7 +4,7 @@
 mod told;
 mod world;
 
-use super::{DOCUMENTS, Mesh, id, info, info_in, sign_report, trust};
+use super::{DOCUMENTS, Mesh, id, info_in, sign_report, signed_in, trust};
 use protocol::{
     agent::{
         Agent, AgentConfig, Assignment, DeliveryError, Input, LocalPolicy, Output, RaftStatus,
@@ -12,7 +12,6 @@ use protocol::{
     ledger,
     record::{Entry, Position, ProbeResult, Record},
     types::{
-        format::Format,
         id::{IncidentId, PeerId, RaftId},
         operators::Trust,
         peer_info::PeerInfo,
@@ -115,17 +114,18 @@ impl Driver {
     }
 
     pub(crate) fn with(size: u64, documents: &str) -> Self {
-        let mut mesh = Mesh::of(size);
-        mesh.documents(documents).expect("valid documents");
-        Self::from_mesh(mesh, size)
-    }
-
-    /// Like [`Self::with`], in the newest format.
-    pub(crate) fn newest(size: u64, documents: &str) -> Self {
         Self::from_mesh(Mesh::newest(size, documents), size)
     }
 
-    pub(crate) fn from_mesh(mesh: Mesh, size: u64) -> Self {
+    /// Agents only repair in a mesh of this release or the previous one, so this upgrades an older mesh.
+    pub(crate) fn from_mesh(mut mesh: Mesh, size: u64) -> Self {
+        if mesh.ledger.format().is_outdated() {
+            mesh.upgrade();
+        }
+        Self::keeping_format(mesh, size)
+    }
+
+    pub(crate) fn keeping_format(mesh: Mesh, size: u64) -> Self {
         let mut driver = Self {
             hosts: BTreeMap::new(),
             ledger: mesh.ledger,
@@ -156,8 +156,7 @@ impl Driver {
             to_confirm: Vec::new(),
         };
         for n in 1..=size {
-            let format = driver.ledger.format();
-            let info = if format == Format::OLDEST { info(n) } else { info_in(n, format) };
+            let info = info_in(n, driver.ledger.format());
             driver.boot(n, info, trust(), LocalPolicy::default(), BTreeSet::new());
         }
         driver.elect(1);
@@ -227,8 +226,10 @@ impl Driver {
         self.elect_again();
     }
 
-    /// Restarts the agent of a host with this peer information, before the test begins.
+    /// Restarts the agent of a host with this peer information, before the test begins. It gets at least the format of the mesh.
     pub(crate) fn reboot(&mut self, n: u64, info: PeerInfo) {
+        let format = info.run.format.max(self.ledger.format());
+        let info = signed_in(info, format);
         self.boot(n, info, trust(), LocalPolicy::default(), BTreeSet::new());
         self.elect_again();
     }

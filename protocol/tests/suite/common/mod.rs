@@ -191,9 +191,12 @@ pub(crate) fn newest_info(n: u64) -> PeerInfo {
 
 /// Like [`info`], with a signed start of a release that has this format.
 pub(crate) fn info_in(n: u64, format: Format) -> PeerInfo {
-    let mut info = info(n);
+    signed_in(info(n), format)
+}
+
+pub(crate) fn signed_in(mut info: PeerInfo, format: Format) -> PeerInfo {
     info.run.format = format;
-    info.run.signature = peer_key(n).sign(&info.signed_start()).to_vec();
+    info.run.signature = peer_key(info.id.bits()).sign(&info.signed_start()).to_vec();
     info
 }
 
