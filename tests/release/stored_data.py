@@ -7,8 +7,10 @@ the second.
 
 import json
 import lzma
+import random
 import re
 import shutil
+import sys
 import tarfile
 import time
 from datetime import datetime, timezone
@@ -26,6 +28,9 @@ READ_AT = WRITTEN_AT + 120
 
 # An answer is recorded when it has not changed for this long. All active checks run in this time.
 SETTLE_SECONDS = 6
+
+# A debug build leads after about one second.
+LAST_KILL_SECONDS = 3
 
 PASSPHRASE = ["--passphrase-file", "passphrase"]
 STORED = "voter member voter.backup passphrase anna.key bob.key web.ok shop.ok".split()
@@ -54,6 +59,22 @@ def log(mesh, judge):
     (mesh.voter.data / "replica").unlink()
     start(mesh.voter)
     judge.everything("voter", mesh.voter)
+    verify_audit_log(mesh.voter)
+
+
+def killed(mesh, judge):
+    """The voter is killed ever later in its first start. Each start finds what the last one has left."""
+    seconds = random.uniform(0.005, 0.02)
+    while seconds < LAST_KILL_SECONDS:
+        mesh.voter.spawn()
+        time.sleep(seconds)
+        if not mesh.voter.is_running():
+            raise Failure(f"the voter no longer starts:\n{mesh.voter.log.read_text()[-2000:]}")
+        mesh.voter.kill()
+        print(f"killed after {seconds:.3f} s", file=sys.stderr)
+        seconds *= random.uniform(1.1, 1.9)
+    start(mesh.voter)
+    judge.history("voter", mesh.voter)
     verify_audit_log(mesh.voter)
 
 
@@ -113,7 +134,7 @@ def later(mesh, judge):
         verify_audit_log(host)
 
 
-SITUATIONS = {run.__name__: run for run in [voter, log, member, upgrade, backup, later]}
+SITUATIONS = {run.__name__: run for run in [voter, log, killed, member, upgrade, backup, later]}
 
 
 def start(host):

@@ -54,6 +54,12 @@ fn log_of_a_release_gives_the_same_ledger() -> Result<()> {
 
 #[test]
 #[ignore = "needs python3 and faketime"]
+fn kill_during_the_first_start_loses_nothing() -> Result<()> {
+    run_in_the_past("killed")
+}
+
+#[test]
+#[ignore = "needs python3 and faketime"]
 fn member_alone_reads_the_data_of_a_release() -> Result<()> {
     run_in_the_past("member")
 }
