@@ -77,7 +77,9 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
     let operator = if applies { documents::author(session, &change)? } else { None };
     let FullMeshView { mesh: MeshView { revision, .. }, format, .. } =
         session.ask_for(Query::Mesh)?;
-    super::upgrade::require_upgraded(format)?;
+    if applies {
+        super::upgrade::require_upgraded(format)?;
+    }
     // A guard has no runbook that could stay in the shadow.
     recipes.retain(|recipe| !(shadow && recipe.is_guard()));
     recipes.iter_mut().for_each(Recipe::make_mesh_wide);

@@ -1,7 +1,7 @@
 //! A large mesh with many failing hosts: log entries and messages grow with the number of problems,
 //! not with its square and not with time.
 
-use crate::common::{Mesh, at, id, info, name, sign_report, trust, without_evidence};
+use crate::common::{Mesh, at, id, name, newest_info, sign_report, trust, without_evidence};
 use protocol::{
     agent::{Agent, AgentConfig, Input, LocalPolicy, Output, RaftStatus},
     ledger::Ledger,
@@ -53,11 +53,10 @@ impl Lone {
 #[test]
 #[ignore = "slow"]
 fn simultaneous_failure_of_all_hosts_logs_each_incident_once() {
-    let mut mesh = Mesh::of(PEERS);
     let limits = "[limits]\nat_once = 2\nshare_percent = 30\n";
-    mesh.documents(&format!("{}\n{limits}", without_evidence())).expect("valid");
+    let mesh = Mesh::newest(PEERS, &format!("{}\n{limits}", without_evidence()));
     let origin = AgentConfig {
-        card: info(1),
+        card: newest_info(1),
         trust: trust(),
         policy: LocalPolicy { observe_only: true, ..LocalPolicy::default() },
         ledger: mesh.ledger.clone(),
