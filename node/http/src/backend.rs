@@ -57,6 +57,9 @@ pub trait Backend: Send + Sync {
     /// Reports why the address cannot be opened, or that it is open.
     fn set_problem(&self, problem: Option<String>);
 
+    /// Hides the secrets of this host, and what looks like a password. Each host stores what a job sends.
+    fn redact(&self, text: &str) -> String;
+
     /// Answers an invitation of any host. Returns whether it was open.
     async fn accept_invitation(&self, code: &str, acceptance: Acceptance) -> bool;
 

@@ -144,12 +144,12 @@ pub(crate) async fn receive_ends(
 
 /// Receives a text and keeps only its beginning and its end. If it is too large, too slow or
 /// incomplete, the result contains what has arrived.
-pub(crate) async fn receive_shortened(body: Body) -> String {
+pub(crate) async fn receive_shortened(body: Body, redact: impl Fn(&str) -> String) -> String {
     let (beginning, skipped, end, received) = receive_ends(body, END_BYTES).await;
     if let Err(error) = received {
         tracing::debug!(?error, "a text did not arrive completely");
     }
-    shortened_ends(&beginning, skipped, &end)
+    shortened_ends(&beginning, skipped, &end, redact)
 }
 
 #[cfg(test)]
@@ -210,7 +210,11 @@ mod tests {
         for text in ["done".to_owned(), "copied\n".repeat(10_000) + "disk full"] {
             for frame in [1, 1_000, 5_000, 100_000] {
                 let body = chunked(text.as_bytes(), frame);
-                assert_eq!(receive_shortened(body).await, shortened(&text), "{frame}");
+                assert_eq!(
+                    receive_shortened(body, str::to_owned).await,
+                    shortened(&text),
+                    "{frame}"
+                );
             }
         }
     }

@@ -40,7 +40,7 @@ pub(super) fn requests(bytes: &[u8]) -> bool {
         let read = match kind {
             b'r' => gotel::format::reservation(body, UUID).map(gotel),
             b'f' => gotel::format::form(body, UUID).map(gotel),
-            b'c' => gotel::format::check_in(body, now).map(gotel),
+            b'c' => gotel::format::check_in(body, now, str::to_owned).map(gotel),
             b's' => gotel::format::snooze(body).map(gotel),
             b'o' => gotel::format::check_out(body).map(gotel),
             b'p' => ping(body, now),
@@ -123,7 +123,7 @@ fn ping(request: &[u8], at: Timestamp) -> Result<Vec<JobEvent>, ParseError> {
 }
 
 fn beat(fixture: &Fixture, body: &[u8], kind: Option<&str>) -> Result<Vec<JobEvent>, ParseError> {
-    let answer = pacehb::format::heartbeat(body, kind)?;
+    let answer = pacehb::format::heartbeat(body, kind, str::to_owned)?;
     let known = fixture.ledger.whole().expect("it is not a slice").job_store().named(&answer.name);
     Ok(answer.words(known, fixture.now, UUID))
 }

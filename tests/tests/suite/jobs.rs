@@ -3,6 +3,7 @@
 #![expect(clippy::panic, reason = "a request that does not end is a failure of the test")]
 
 use anyhow::{Context, Result, ensure};
+use node_disk::durable_file::{PRIVATE, write_durably};
 use serde_json::{Value, json};
 use std::{
     process::Command,
@@ -13,7 +14,12 @@ use std::{
     thread,
     time::Duration,
 };
-use tests::{Hook, Mesh, PATIENCE, parts::program, post, until, until_within, web::ask};
+use tests::{
+    Hook, Mesh, PATIENCE,
+    parts::program,
+    post, until, until_within,
+    web::{ask, exchange},
+};
 
 /// Timeout for missed jobs. A new leader waits 40 seconds before it reports the first one.
 const LONG: Duration = Duration::from_secs(180);
@@ -445,5 +451,46 @@ fn invalid_request_gets_a_json_error_and_changes_nothing() -> Result<()> {
     let (status, reported) = post(at, "/reservation", fine.to_string().as_bytes())?;
     assert_eq!((status, reported), (200, json!("OK")));
     until_within(PATIENCE, "it is there", || job(&mesh, 0, "a/b"))?;
+    Ok(())
+}
+
+#[test]
+fn password_in_the_text_of_a_job_reaches_no_other_host() -> Result<()> {
+    let mesh = Mesh::with_http(2)?;
+    write_durably(&mesh[0].data.join("secrets.toml"), b"db = 'plum-secret'\n", PRIVATE)?;
+    let (at, error) =
+        (port(&mesh, 0), "no login with plum-secret at mysql://anna:plum-url@db/shop");
+    // The stored beginning would end in the middle of the secret.
+    let long = format!("{error} {} {}", "plum-secret ".repeat(100), "copied ".repeat(2_000));
+    for (name, body) in [("short", error), ("long", &long)] {
+        let head = format!(
+            "POST /ping/key/{name}/fail?create=1 HTTP/1.1\r\nhost: 127.0.0.1\r\ncontent-length: {}\r\n",
+            body.len()
+        );
+        assert_eq!(exchange(at, &head, body.as_bytes())?.0, 201);
+    }
+    let reservation = json!({ "app": "go", "component": "tel", "frequency": 1, "time_units": "hours", "owner": "o", "notify": "n" });
+    for (path, body) in [
+        ("/reservation", reservation),
+        ("/checkin", json!({ "app": "go", "component": "tel", "state": "fail", "notes": error })),
+        ("/", json!({ "api_key": "key", "check": "pace", "state": "CRITICAL", "summary": error })),
+    ] {
+        let (status, answer) = post(at, path, body.to_string().as_bytes())?;
+        ensure!(status == 200, "{path}: {answer}");
+    }
+    let names = until("the other host knows all jobs", || {
+        let list = mesh[1].json(&["job", "list"]).ok()?;
+        let rows = list["jobs"].as_array().filter(|all| all.len() == 4)?.iter();
+        rows.map(|job| job["name"].as_str().map(str::to_owned)).collect::<Option<Vec<_>>>()
+    })?;
+    for name in names {
+        let shown = until("the other host knows the error", || {
+            mesh[1]
+                .ok(&["job", "show", &name, "--json"])
+                .ok()
+                .filter(|it| it.contains("no login with"))
+        })?;
+        ensure!(!shown.contains("plum"), "{shown}");
+    }
     Ok(())
 }

@@ -81,6 +81,15 @@ impl Backend for Daemon {
         *self.http_problem() = problem;
     }
 
+    fn redact(&self, text: &str) -> String {
+        // Most pings have no text, and need not wait for the secrets.
+        if text.is_empty() {
+            String::new()
+        } else {
+            crate::outgoing::redacted(self, text).to_string()
+        }
+    }
+
     async fn accept_invitation(&self, code: &str, acceptance: Acceptance) -> bool {
         // The code ends with the host on which the command waits.
         let host = code.rsplit_once('-').and_then(|(_, host)| PeerId::parse(host).ok());

@@ -97,7 +97,7 @@ fn invalid_gotel_requests_are_rejected_with_a_reason() {
     assert!(snooze(1_000_000, "hours").unwrap_err().contains("longer than a year"));
     assert!(snooze(10, "hours").is_ok());
     let state = |value: serde_json::Value| {
-        gotel::check_in(&serde_json::to_vec(&value).unwrap(), NOW)
+        gotel::check_in(&serde_json::to_vec(&value).unwrap(), NOW, str::to_owned)
             .map_err(|error| error.to_string())
     };
     assert!(state(json!({ "component": "b" })).unwrap_err().contains("missing field `app`"));

@@ -21,15 +21,20 @@ pub fn shortened(body: &str) -> String {
 }
 
 /// Shortens a text of which only the beginning and the end were read. `between` is the number of
-/// bytes between them.
-pub fn shortened_ends(beginning: &[u8], between: usize, end: &[u8]) -> String {
+/// bytes between them. It calls `redact` first, because half of a password can't be recognized.
+pub fn shortened_ends(
+    beginning: &[u8],
+    between: usize,
+    end: &[u8],
+    redact: impl Fn(&str) -> String,
+) -> String {
     if between == 0 {
-        return shortened(&decode_lossy(&[beginning, end].concat()));
+        return shortened(&redact(&decode_lossy(&[beginning, end].concat())));
     }
     // The end has the encoding that the beginning names.
     let mark = beginning.get(..2).filter(|mark| has_utf16_mark(mark));
     let end = decode_lossy(&[mark.unwrap_or_default(), end].concat());
-    joined(&decode_lossy(beginning), between, end.trim_end())
+    joined(&redact(&decode_lossy(beginning)), between, redact(&end).trim_end())
 }
 
 /// Joins the beginning and the end, with a note about how much is missing.
@@ -60,11 +65,11 @@ mod tests {
     #[test]
     fn partly_read_log_is_shortened_like_the_whole_log() {
         let log = format!("{}disk full\n", "copied\n".repeat(1_000)).into_bytes();
-        let whole = shortened_ends(&log[..700], 0, &log[700..]);
+        let whole = shortened_ends(&log[..700], 0, &log[700..], str::to_owned);
         assert_eq!(whole, shortened(&String::from_utf8_lossy(&log)));
         let (beginning, end) = (&log[..1_024], &log[log.len() - 1_024..]);
-        assert_eq!(shortened_ends(beginning, log.len() - 2_048, end), whole);
-        let most = shortened_ends(&[b'a'; 9_000], usize::MAX, &[b'z'; 9_000]);
+        assert_eq!(shortened_ends(beginning, log.len() - 2_048, end, str::to_owned), whole);
+        let most = shortened_ends(&[b'a'; 9_000], usize::MAX, &[b'z'; 9_000], str::to_owned);
         assert!(most.len() <= BODY_BYTES_MAX && most.ends_with('z'), "{most}");
     }
 

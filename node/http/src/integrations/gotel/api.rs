@@ -91,7 +91,9 @@ pub(crate) async fn check_in(
     caller: Caller,
     body: Body,
 ) -> Result<Json<Value>, ApiError> {
-    let (who, reported) = let_in(&shared, &caller, body, format::check_in).await?;
+    let backend = Arc::clone(&shared.backend);
+    let read = move |body: &[u8], now| format::check_in(body, now, |text| backend.redact(text));
+    let (who, reported) = let_in(&shared, &caller, body, read).await?;
     let app = known(&shared, &who, reported).await?.0;
     Ok(success(format!("Application checked in: {app}")))
 }

@@ -169,7 +169,11 @@ pub fn form(body: &[u8], uuid: u128) -> Result<ParsedRequest, ParseError> {
 }
 
 /// Parses a check-in. `at` is the log's time.
-pub fn check_in(body: &[u8], at: Timestamp) -> Result<ParsedRequest, ParseError> {
+pub fn check_in(
+    body: &[u8],
+    at: Timestamp,
+    redact: impl Fn(&str) -> String,
+) -> Result<ParsedRequest, ParseError> {
     let reported: CheckIn = read(body)?;
     let signal = match (reported.state.as_deref(), reported.exit_code) {
         (None | Some("success"), None | Some(0)) => Signal::Success,
@@ -188,7 +192,8 @@ pub fn check_in(body: &[u8], at: Timestamp) -> Result<ParsedRequest, ParseError>
     let run =
         reported.rid.as_deref().map(crate::integrations::healthchecks::format::uuid).transpose()?;
     let job = JobRef::Name(named(&reported.app, &reported.component)?);
-    let word = JobEvent::Ping(Ping { job, at, signal, run, body: shortened(&reported.notes) });
+    let word =
+        JobEvent::Ping(Ping { job, at, signal, run, body: shortened(&redact(&reported.notes)) });
     Ok(ParsedRequest { word, app: reported.app, component: reported.component })
 }
 

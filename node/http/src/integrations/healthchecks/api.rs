@@ -77,7 +77,7 @@ pub(crate) async fn ping(
         return Ok((StatusCode::NO_CONTENT, [FOR_PAGES, PAGES_SEND]).into_response());
     }
     let at = shared.backend.log_now();
-    let body = receive_shortened(body).await;
+    let body = receive_shortened(body, |text| shared.backend.redact(text)).await;
     let look = |job_store: &JobStore| by(job_store, jobs, &whose).map(|job| job.id);
     let id = find(&shared, look).await?;
     let word = |job: JobRef| JobEvent::Ping(Ping { job, at, signal, run, body });

@@ -37,7 +37,7 @@ pub(crate) async fn beat(
     body: Body,
 ) -> Result<Json<Value>, ApiError> {
     let (who, body) = let_in(&shared, &caller, body).await?;
-    take(&shared, &who, format::heartbeat(&body, None)?).await
+    take(&shared, &who, format::heartbeat(&body, None, |text| shared.backend.redact(text))?).await
 }
 
 /// `POST /http`
@@ -47,7 +47,8 @@ pub(crate) async fn beat_of_http(
     body: Body,
 ) -> Result<Json<Value>, ApiError> {
     let (who, body) = let_in(&shared, &caller, body).await?;
-    take(&shared, &who, format::heartbeat(&body, Some("http"))?).await
+    take(&shared, &who, format::heartbeat(&body, Some("http"), |text| shared.backend.redact(text))?)
+        .await
 }
 
 /// `POST /vote`. As in `PaceHB`, a vote changes nothing before the first notification about the

@@ -107,7 +107,11 @@ pub fn key(body: &[u8]) -> Result<String, ParseError> {
 }
 
 /// Parses a heartbeat. `kind` is its type if the path implies one.
-pub fn heartbeat(body: &[u8], kind: Option<&str>) -> Result<Heartbeat, ParseError> {
+pub fn heartbeat(
+    body: &[u8],
+    kind: Option<&str>,
+    redact: impl Fn(&str) -> String,
+) -> Result<Heartbeat, ParseError> {
     let message: BTreeMap<String, Value> = node_events::json::strict(body)?;
     if let Some(key) = ADDRESSES.into_iter().find(|key| message.contains_key(*key)) {
         let why = "no address from a request is called: define a notifier in a document instead";
@@ -155,7 +159,7 @@ pub fn heartbeat(body: &[u8], kind: Option<&str>) -> Result<Heartbeat, ParseErro
         ttl: reported.ttl,
         then: then.transpose()?,
         elapsed: reported.elapsed,
-        summary: shortened(reported.summary.as_deref().unwrap_or_default()),
+        summary: shortened(&redact(reported.summary.as_deref().unwrap_or_default())),
         labels,
         asks_for,
     };

@@ -9,7 +9,7 @@ const NOW: Timestamp = Timestamp::from_millis(1_767_226_200_000);
 
 fn read(value: &Value) -> Result<format::Heartbeat, String> {
     let body = serde_json::to_vec(value).unwrap();
-    format::heartbeat(&body, None).map_err(|error| error.to_string())
+    format::heartbeat(&body, None, str::to_owned).map_err(|error| error.to_string())
 }
 
 /// The events of a check's first heartbeat.
