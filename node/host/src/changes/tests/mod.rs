@@ -29,7 +29,10 @@ struct Folder {
 
 impl Folder {
     fn new(script: &str) -> Self {
-        let kept = tempfile::tempdir().unwrap();
+        Self::in_folder(tempfile::tempdir().unwrap(), script)
+    }
+
+    fn in_folder(kept: tempfile::TempDir, script: &str) -> Self {
         let top = kept.path().canonicalize().unwrap();
         fs::create_dir(top.join("etc")).unwrap();
         let store = Store::of(&top);

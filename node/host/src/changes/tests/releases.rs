@@ -248,3 +248,30 @@ async fn timeline_is_current_during_a_scan() {
     folder.work("echo 'port 2' >main");
     assert_eq!(changes.timeline().await.unwrap().len(), 1);
 }
+
+#[test]
+#[ignore = "needs root"]
+fn earlier_versions_give_way_when_the_disk_gets_short_but_the_way_back_stays() {
+    let Some(disk) = std::env::var_os("HEARTEN_TMPFS") else {
+        return test_support::repeat_with_tmpfs(tempfile::tempdir().unwrap().path(), "400m");
+    };
+    let deploy = |number: u32| {
+        format!("for n in $(seq 64); do yes {number}-$n | head -c 32K >$n.conf; done")
+    };
+    let mut folder = Folder::in_folder(tempfile::tempdir_in(disk).unwrap(), &deploy(0));
+    let mut seconds = 0;
+    let mut record = |folder: &mut Folder, script: &str| {
+        folder.shell(script);
+        // Writes within a few seconds are one version.
+        seconds += 60;
+        let now = wall_clock().plus(std::time::Duration::from_secs(seconds));
+        folder.recorder.scan(&folder.store, BTreeMap::new(), &[], now);
+        folder.store.bytes() >> 20
+    };
+    let with_room = (1..=7).map(|number| record(&mut folder, &deploy(number))).last();
+    assert_eq!(with_room, Some(16));
+    let good = folder.state("1.conf");
+    let when_short = record(&mut folder, &format!("fallocate -l 350M ../image; {}", deploy(8)));
+    assert_eq!(when_short, 8);
+    assert!(folder.store.content(good.as_ref()).is_some_and(|it| it.starts_with(b"7-1")));
+}
