@@ -12,14 +12,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
-const ENTRIES_MAX: usize = 200_000;
+/// Only names are read, so uploads cost little.
+const ENTRIES_MAX: usize = 2_000_000;
 const DEPTH_MAX: usize = 32;
-
-/// A folder is data if so many entries come before its first code.
-const DATA_FROM: usize = 200;
-const DATA_AT_TOP_FROM: usize = 6_000;
-/// One subfolder with uploads must not hide the code beside it.
-const SUBFOLDER_COUNTS_MAX: usize = DATA_FROM / 8;
 
 /// Migrations, and the code that has no other rule.
 const ALSO_LOADED: [&str; 5] = [".sql", ".ts", ".cjs", ".jar", ".class"];
@@ -48,16 +43,10 @@ pub(super) fn below(
 }
 
 impl Search<'_> {
-    /// Returns how many entries it has counted, or `None` beyond the limits.
-    fn add(&mut self, folder: &str, depth: usize) -> Option<usize> {
-        let (known, mut counted) = (self.files.len(), 0);
-        let data_from = if depth == 0 { DATA_AT_TOP_FROM } else { DATA_FROM };
+    /// Returns `None` beyond the limits.
+    fn add(&mut self, folder: &str, depth: usize) -> Option<()> {
         for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
-            if counted >= data_from && self.files.len() == known {
-                break;
-            }
             self.entries_left = self.entries_left.checked_sub(1).filter(|_| depth < DEPTH_MAX)?;
-            counted += 1;
             let path = entry.path().to_string_lossy().into_owned();
             let is_folder = entry.file_type().is_ok_and(|it| it.is_dir());
             let is_wanted = match is_folder {
@@ -73,13 +62,11 @@ impl Search<'_> {
             }
             match entry.metadata() {
                 Ok(file) if !is_folder => self.files.push((path, file)),
-                Ok(file) if file.dev() == self.device => {
-                    counted += self.add(&path, depth + 1)?.min(SUBFOLDER_COUNTS_MAX);
-                }
+                Ok(file) if file.dev() == self.device => self.add(&path, depth + 1)?,
                 // It is another file system, or has just been removed.
                 Ok(_) | Err(_) => {}
             }
         }
-        Some(counted)
+        Some(())
     }
 }

@@ -248,6 +248,11 @@ mod tests {
             write(format!("web/uploads/{number}.txt"));
         }
         write("web/a/b/c/view.py".to_owned());
+        // The order of a folder's entries is up to the file system.
+        for place in 0..8 {
+            (0..1_000).for_each(|number| write(format!("mixed/{place}/{number}.png")));
+            write(format!("mixed/{place}/hook{place}.php"));
+        }
         write("web/a/node_modules/x/index.js".to_owned());
         let mut service = Service::default();
         let root = Root { path: top.clone(), scope: Scope::Application, role: Role::Program };
@@ -258,7 +263,10 @@ mod tests {
         };
         let all = newer_than(Timestamp::default());
         let count = |end: &str| all.iter().filter(|it| it.ends_with(end)).count();
-        assert_eq!([".rb", ".sql", ".py", ".txt", ".js"].map(count), [700, 700, 1, 0, 0]);
+        assert_eq!(
+            [".rb", ".sql", ".py", ".php", ".txt", ".js"].map(count),
+            [700, 700, 1, 8, 0, 0]
+        );
         assert_eq!(newer_than(wall_clock().plus(SAME_LOAD)), [""; 0]);
     }
 }
