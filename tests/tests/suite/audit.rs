@@ -159,6 +159,15 @@ fn rejected_connections_of_other_hosts_are_shown_and_survive_a_restart() -> Resu
 }
 
 #[test]
+fn single_rejection_is_written_without_a_stop_or_a_question() -> Result<()> {
+    let mesh = Mesh::sized(1)?;
+    Stranger::call(mesh[0].address, MEMBER, self_made(&mesh[0].data)?)?.dismissed(PATIENCE)?;
+    let file = mesh[0].data.join("audit/rejections.jsonl");
+    until("it is on the disk", || fs::read_to_string(&file).ok().filter(|it| !it.is_empty()))
+        .map(drop)
+}
+
+#[test]
 #[ignore = "slow"]
 fn host_copies_the_entries_that_have_left_the_ledger() -> Result<()> {
     let mut mesh = Mesh::sized(2)?;

@@ -36,6 +36,7 @@ pub(super) struct Pending {
 pub(crate) struct Recorder {
     pub(super) folder: PathBuf,
     pub(super) has_actions: Notify,
+    pub(super) has_rejections: Notify,
     /// Held while actions are appended, or their file is replaced.
     pub(super) writing: tokio::sync::Mutex<()>,
     /// Only one request of another host reads the files at a time.
@@ -50,6 +51,7 @@ impl Recorder {
         Arc::new(Self {
             folder: data.join(FOLDER),
             has_actions: Notify::new(),
+            has_rejections: Notify::new(),
             writing: tokio::sync::Mutex::default(),
             serving: tokio::sync::Mutex::default(),
             pending: Mutex::default(),
@@ -75,6 +77,7 @@ impl Recorder {
 
     pub(crate) fn reject(&self, at: Timestamp, kind: &'static str, caller: &str, reason: &str) {
         self.pending().rejections.add(at, kind, caller, reason);
+        self.has_rejections.notify_one();
     }
 
     /// A conflict, or why the files cannot be written.

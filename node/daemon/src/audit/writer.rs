@@ -10,7 +10,7 @@ use tokio::time::{sleep, timeout};
 /// The pause after a write, so that a burst of actions needs few disk flushes.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// How often rejections are written, and voters compare their logs.
+/// How often a stream of rejections is written, and voters compare their logs.
 const EVERY: Duration = Duration::from_secs(30);
 
 /// Other hosts compare in every tenth round, because there can be thousands of them.
@@ -26,6 +26,17 @@ pub(crate) async fn run(log: Arc<AuditLog>) {
             timeout(EVERY, log.audit.has_actions.notified()).await.unwrap_or_default();
         }
     };
+    // The first one after a quiet time may be the last thing that happens before a crash.
+    let rejections = async {
+        loop {
+            log.audit.has_rejections.notified().await;
+            if let Err(error) = write_rejections(&log).await {
+                report(&log, Err(error));
+                log.audit.has_rejections.notify_one();
+            }
+            sleep(EVERY).await;
+        }
+    };
     let rounds = async {
         for round in 0..=u64::MAX {
             sleep(EVERY).await;
@@ -35,12 +46,11 @@ pub(crate) async fn run(log: Arc<AuditLog>) {
             }
         }
     };
-    log.stop.run_until_cancelled(async { tokio::join!(actions, rounds) }).await;
+    log.stop.run_until_cancelled(async { tokio::join!(actions, rejections, rounds) }).await;
     report(&log, write_actions(&log).await.and(write_rejections(&log).await));
 }
 
 async fn run_round(log: &AuditLog, is_full: bool) -> Result<(), Failure> {
-    write_rejections(log).await?;
     if log.agent.has_slice() {
         return Ok(());
     }
