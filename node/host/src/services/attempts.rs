@@ -1,21 +1,29 @@
 //! Sees the attempts of clients to connect to a port that no one has open.
 //!
-//! A raw socket gets a copy of the packets that the firewall lets in. A filter in the kernel leaves only their IPv4 header.
+//! A raw socket gets a copy of the packets that the firewall lets in. A filter in the kernel drops their content.
 
+use nix::{
+    cmsg_space,
+    libc::in6_pktinfo,
+    sys::socket::{ControlMessageOwned, MsgFlags, SockaddrStorage, recvmsg, setsockopt, sockopt},
+};
 use socket2::{Domain, Protocol, SockFilter, Socket, Type};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    io::{self, Read},
-    net::{Ipv4Addr, SocketAddr},
+    io,
+    net::{IpAddr, Ipv4Addr, SocketAddr},
+    os::fd::AsRawFd,
 };
 
 /// Its clients use UDP, although its servers also listen for TCP.
 const DNS: u16 = 53;
 const PACKETS_MAX: usize = 256;
-const HEADER_BYTES: u8 = 20;
+/// The fixed header of IPv4, from which the kernel takes the source.
+const KEPT_BYTES: u32 = 20;
 
 // See linux/bpf_common.h.
 const LOAD_HEADER_LENGTH: u16 = 0xb1;
+const LOAD_NO_LENGTH: u16 = 0x01;
 const LOAD_TWO_BYTES: u16 = 0x48;
 const LOAD_BYTE: u16 = 0x50;
 const AND: u16 = 0x54;
@@ -30,9 +38,9 @@ const ACK: u32 = 0x10;
 
 #[derive(Debug, Default)]
 pub(super) struct Attempts {
-    /// A port has no socket if the agent lacks the right for one.
-    sockets: BTreeMap<u16, Option<Socket>>,
-    latest_clients: BTreeSet<Ipv4Addr>,
+    /// One for each version of IP that the host has, if the agent has the right.
+    sockets: BTreeMap<u16, Vec<Socket>>,
+    latest_clients: BTreeSet<IpAddr>,
 }
 
 impl Attempts {
@@ -40,7 +48,10 @@ impl Attempts {
         self.sockets.retain(|port, _| ports.contains(port));
         for &port in ports {
             self.sockets.entry(port).or_insert_with(|| {
-                open(port).inspect_err(|error| tracing::info!(port, %error, "the clients of a closed port can't be seen")).ok()
+                let opened = [Domain::IPV4, Domain::IPV6].into_iter().filter_map(|domain| {
+                    open(domain, port).inspect_err(|error| tracing::info!(port, ?domain, %error, "the clients of a closed port can't be seen")).ok()
+                });
+                opened.collect()
             });
         }
     }
@@ -51,7 +62,7 @@ impl Attempts {
         for (port, socket) in &self.sockets {
             for [from, to] in socket.iter().flat_map(packets) {
                 self.latest_clients.insert(from);
-                let counts = from.is_private() || from.is_loopback() || earlier.contains(&from);
+                let counts = is_local(from) || earlier.contains(&from);
                 all.extend(counts.then_some(SocketAddr::from((to, *port))));
             }
         }
@@ -59,27 +70,53 @@ impl Attempts {
     }
 }
 
+const fn is_local(client: IpAddr) -> bool {
+    match client {
+        IpAddr::V4(it) => it.is_loopback() || it.is_private(),
+        IpAddr::V6(it) => it.is_loopback() || it.is_unique_local(),
+    }
+}
+
 /// The source and the destination of each packet that waits.
-fn packets(mut socket: &Socket) -> impl Iterator<Item = [Ipv4Addr; 2]> {
-    let mut header = vec![0; HEADER_BYTES.into()];
+fn packets(socket: &Socket) -> impl Iterator<Item = [IpAddr; 2]> {
+    let mut control = cmsg_space!(in6_pktinfo);
     (0..PACKETS_MAX).map_while(move |_| {
-        socket.read_exact(&mut header).ok()?;
-        Some(header.as_chunks::<4>().0.last_chunk::<2>()?.map(Ipv4Addr::from))
+        let (socket, flags) = (socket.as_raw_fd(), MsgFlags::empty());
+        let packet = recvmsg::<SockaddrStorage>(socket, &mut [], Some(&mut control), flags).ok()?;
+        let from = packet.address?;
+        match packet.cmsgs().ok()?.next()? {
+            ControlMessageOwned::Ipv4PacketInfo(to) => {
+                let to = Ipv4Addr::from(to.ipi_addr.s_addr.to_ne_bytes());
+                Some([from.as_sockaddr_in()?.ip().into(), to.into()])
+            }
+            ControlMessageOwned::Ipv6PacketInfo(to) => {
+                Some([from.as_sockaddr_in6()?.ip().into(), to.ipi6_addr.s6_addr.into()])
+            }
+            _ => None,
+        }
     })
 }
 
-fn open(port: u16) -> io::Result<Socket> {
+fn open(domain: Domain, port: u16) -> io::Result<Socket> {
     let (protocol, flags) =
         if port == DNS { (Protocol::UDP, 0) } else { (Protocol::TCP, SYN | ACK) };
-    let socket = Socket::new(Domain::IPV4, Type::RAW.nonblocking(), Some(protocol))?;
+    let socket = Socket::new(domain, Type::RAW.nonblocking(), Some(protocol))?;
+    // With IPv6, a packet comes without its IP header.
+    let skip_header = if domain == Domain::IPV4 {
+        setsockopt(&socket, sockopt::Ipv4PacketInfo, &true)?;
+        LOAD_HEADER_LENGTH
+    } else {
+        setsockopt(&socket, sockopt::Ipv6RecvPacketInfo, &true)?;
+        LOAD_NO_LENGTH
+    };
     socket.attach_filter(&[
-        SockFilter::new(LOAD_HEADER_LENGTH, 0, 0, 0),
+        SockFilter::new(skip_header, 0, 0, 0),
         SockFilter::new(LOAD_TWO_BYTES, 0, 0, PORT_AT),
         SockFilter::new(JUMP_IF_EQUAL, 0, 4, port.into()),
         SockFilter::new(LOAD_BYTE, 0, 0, FLAGS_AT),
         SockFilter::new(AND, 0, 0, flags),
         SockFilter::new(JUMP_IF_EQUAL, 0, 1, flags & SYN),
-        SockFilter::new(RETURN, 0, 0, HEADER_BYTES.into()),
+        SockFilter::new(RETURN, 0, 0, KEPT_BYTES),
         SockFilter::new(RETURN, 0, 0, 0),
     ])?;
     // These have come before the filter.
@@ -95,14 +132,16 @@ mod tests {
     #[test]
     #[ignore = "needs root"]
     fn each_connection_to_the_port_is_seen_once() {
-        let servers = ["127.0.0.9:0"; 2].map(|address| TcpListener::bind(address).unwrap());
-        let [own, other] = servers.each_ref().map(|it| it.local_addr().unwrap());
-        let mut attempts = Attempts::default();
-        attempts.watch(&[own.port()].into());
-        drop([own, other, own].map(|address| TcpStream::connect(address).unwrap()));
-        assert_eq!(
-            Vec::from_iter(attempts.take().into_iter().filter(|it| it.ip() == own.ip())),
-            [own, own]
-        );
+        for address in ["127.0.0.9:0", "[::1]:0"] {
+            let servers = [address; 2].map(|address| TcpListener::bind(address).unwrap());
+            let [own, other] = servers.each_ref().map(|it| it.local_addr().unwrap());
+            let mut attempts = Attempts::default();
+            attempts.watch(&[own.port()].into());
+            drop([own, other, own].map(|address| TcpStream::connect(address).unwrap()));
+            assert_eq!(
+                Vec::from_iter(attempts.take().into_iter().filter(|it| it.ip() == own.ip())),
+                [own, own]
+            );
+        }
     }
 }

@@ -48,9 +48,15 @@ pub(crate) fn follow(
         good.addresses.entry(*address).or_insert(now);
     }
     let is_closed = |wanted| !own.iter().chain(open).any(|it| takes(*it, wanted));
+    // A client of `localhost` tries IPv6 first, and then IPv4.
+    let has_ipv4 = |port| own.iter().chain(open).any(|it| it.is_ipv4() && it.port() == port);
     deviations.0.retain_mut(|one| {
         let Signal::Address(address) = one.signal else { return true };
-        for _ in asked.iter().filter(|it| takes(address, **it) && is_closed(**it)) {
+        let is_last_try =
+            |it: &SocketAddr| it.is_ipv4() || (address.is_ipv6() && !has_ipv4(it.port()));
+        for _ in
+            asked.iter().filter(|it| takes(address, **it) && is_closed(**it) && is_last_try(it))
+        {
             add_attempt(one, now);
         }
         if one.events > 0 && around.explains(one.first) {

@@ -183,6 +183,24 @@ fn old_address_is_missed_only_while_clients_are_refused() {
 }
 
 #[test]
+fn client_with_ipv6_counts_unless_it_gets_through_with_ipv4() {
+    for (old, new, is_missed) in [
+        ("[::1]:80", "[::1]:81", true),
+        ("[::]:80", "", true),
+        ("[::]:80", "127.0.0.1:80", false),
+        ("0.0.0.0:80", "0.0.0.0:81", false),
+    ] {
+        let mut host = Host::new();
+        let found = [[old, ""], [new, "[::1]:80"]].map(|texts| {
+            let [own, asked] = texts.map(|it| Vec::from_iter(it.parse()));
+            host.sample.clients = Some(Clients { own, open: Vec::new(), asked });
+            host.repeat("", 10, 300).iter().any(fails)
+        });
+        assert_eq!(found, [false, is_missed], "{old} to {new}");
+    }
+}
+
+#[test]
 fn address_is_lost_although_the_list_of_the_host_is_late() {
     let (mut host, old) = (Host::new(), vec!["0.0.0.0:80".parse().unwrap()]);
     for (own, open) in [(old.clone(), old.clone()), (Vec::new(), old), Default::default()] {
