@@ -77,6 +77,9 @@ pub(crate) async fn gaps(facts: &Facts, checks: &[CheckSpec]) -> Result<Gaps, St
                 .iter()
                 .for_each(|site| account(&site.url, |it| matches!(it, ProbeSpec::Site(_))));
             notes.extend(found.problems.iter().cloned());
+            if !found.sites.is_empty() && sites::firewall::has_legacy_rules(&facts.places().proc) {
+                notes.push("the rules of iptables-legacy, except through a neighbor".to_owned());
+            }
         }
         Err(why) => notes.push(format!("the sites: {why}")),
     }

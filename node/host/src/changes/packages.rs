@@ -1,7 +1,8 @@
 //! Finds the package of a service, and installs its earlier version.
 
 use super::{access::Writer, archives, attributes, host_texts, package_files, store::Store};
-use crate::{inventory, system::package_managers::PackageManager};
+use crate::{checksum::sha256, inventory, system::package_managers::PackageManager};
+use data_encoding::HEXLOWER;
 use parking_lot::Mutex;
 use protocol_changes::{Operation, Plan, Service, Undo};
 use std::{
@@ -52,8 +53,11 @@ pub(super) fn unconfigured(paths: &[&String]) -> Result<Option<String>, String> 
     Ok(unfinished.find(|(_, name)| files_of(name).iter().any(is_among)).map(|it| it.1.to_owned()))
 }
 
-/// Whether the file is as a package of dpkg has installed it. This call blocks.
+/// Whether the file is as a package of dpkg or rpm has installed it. This call blocks.
 pub(crate) fn is_as_shipped(path: &str) -> bool {
+    if !Path::new(LISTS).exists() {
+        return is_as_rpm_has_shipped(path);
+    }
     let dpkg = |verb: &str, what: &str| {
         let output = Writer::Agent.output(PLAN_SECONDS, &["dpkg", verb, what]);
         output.inspect_err(|error| tracing::debug!(%error, "a file has no known package")).ok()
@@ -61,6 +65,16 @@ pub(crate) fn is_as_shipped(path: &str) -> bool {
     let owner = dpkg("--search", path).unwrap_or_default();
     let changed = owner.split_once(": ").and_then(|(package, _)| dpkg("--verify", package));
     changed.is_some_and(|all| !all.lines().any(|line| line.ends_with(path)))
+}
+
+/// The pages of web servers are often links into another package.
+fn is_as_rpm_has_shipped(path: &str) -> bool {
+    let Ok(real) = fs::canonicalize(path) else { return false };
+    let format = "--queryformat=[%{FILEDIGESTS}\n]";
+    let query = ["rpm", "--query", format, "--file", &real.to_string_lossy()];
+    let digests = Writer::Agent.output(PLAN_SECONDS, &query).unwrap_or_default();
+    let own = fs::File::open(&real).and_then(sha256).map(|(it, _)| HEXLOWER.encode(&it));
+    own.is_ok_and(|own| digests.lines().any(|it| it == own))
 }
 
 pub(super) fn install_command(name: &str, version: &str) -> Option<String> {

@@ -1,6 +1,6 @@
 //! Finds out whether the firewall lets no visitor reach a port. A host without a neighbor can't try it.
 //!
-//! It follows a new IPv4 connection through the rules of nftables, which also show those of iptables and
+//! It follows a new connection through the rules of nftables, which also show those of iptables and
 //! ufw. A condition that it doesn't know may be true or false. So a port counts as closed only if no way leads in.
 
 use super::ruleset::ruleset;
@@ -10,8 +10,12 @@ use std::{collections::BTreeMap, path::Path};
 /// The kernel has the same limit.
 const JUMPS_MAX: usize = 16;
 
-const OTHER_PROTOCOLS: [&str; 8] =
-    ["udp", "udplite", "icmp", "icmpv6", "igmp", "sctp", "esp", "ip6"];
+const OTHER_PROTOCOLS: [&str; 7] = ["udp", "udplite", "icmp", "icmpv6", "igmp", "sctp", "esp"];
+
+/// The names of a version of IP: for tables and conditions, and for `meta nfproto`.
+type Family = (&'static str, &'static str);
+const IPV4: Family = ("ip", "ipv4");
+const IPV6: Family = ("ip6", "ipv6");
 
 /// These send a packet to where the rules don't show.
 const DIVERSIONS: [&str; 8] =
@@ -21,6 +25,7 @@ const DIVERSIONS: [&str; 8] =
 #[derive(Clone, Copy)]
 struct Visitor<'a> {
     interface: &'a str,
+    family: Family,
     port: u16,
 }
 
@@ -37,22 +42,34 @@ type Table<'a> = BTreeMap<&'a str, Vec<&'a str>>;
 
 /// Whether the port is closed on the interface of the default route. `None` if that can't be known.
 pub(crate) async fn blocks(proc: &Path, port: u16) -> Option<bool> {
-    let routes = std::fs::read_to_string(proc.join("net/route")).ok()?;
-    let interface = routes.lines().find_map(|line| {
-        let [name, "00000000", ..] = line.split_whitespace().collect::<Vec<_>>()[..] else {
-            return None;
-        };
-        Some(name)
-    })?;
-    Some(Visitor { interface, port }.is_blocked_by(&ruleset().await?))
+    let routes = |name| std::fs::read_to_string(proc.join(name)).unwrap_or_default();
+    let (ipv4, ipv6) = (routes("net/route"), routes("net/ipv6_route"));
+    let (interface, family) = way_in(&ipv4, &ipv6)?;
+    Some(Visitor { interface, family, port }.is_blocked_by(&ruleset().await?))
 }
 
-fn tables(ruleset: &str) -> Vec<Table<'_>> {
+/// IPv6 only counts on a host without IPv4. Elsewhere, a browser falls back to IPv4.
+fn way_in<'a>(ipv4: &'a str, ipv6: &'a str) -> Option<(&'a str, Family)> {
+    ipv4.lines().chain(ipv6.lines()).find_map(|line| {
+        match line.split_whitespace().collect::<Vec<_>>()[..] {
+            [name, "00000000", ..] => Some((name, IPV4)),
+            [_, "00", _, _, _, _, _, _, _, name] if name != "lo" => Some((name, IPV6)),
+            _ => None,
+        }
+    })
+}
+
+/// Whether the old interface of iptables has a filter, which `nft` doesn't show.
+pub(crate) fn has_legacy_rules(proc: &Path) -> bool {
+    std::fs::read_to_string(proc.join("net/ip_tables_names")).is_ok_and(|it| it.contains("filter"))
+}
+
+fn tables(ruleset: &str, (own, _): Family) -> Vec<Table<'_>> {
     let (mut tables, mut chain, mut counts) = (Vec::<Table<'_>>::new(), None, false);
     for line in ruleset.lines().map(str::trim) {
         match (&line.split(' ').take(4).collect::<Vec<_>>()[..], chain) {
             (["table", family, ..], _) => {
-                counts = ["ip", "inet"].contains(family);
+                counts = [own, "inet"].contains(family);
                 tables.push(Table::new());
             }
             (["flags", "dormant"], None) => counts = false,
@@ -93,7 +110,7 @@ fn members(set: &str) -> impl Iterator<Item = &str> {
 impl Visitor<'_> {
     fn is_blocked_by(self, ruleset: &str) -> bool {
         let (mut is_blocked, mut is_diverted) = (false, false);
-        for table in tables(ruleset) {
+        for table in tables(ruleset, self.family) {
             let mut known = BTreeMap::new();
             for (name, lines) in &table {
                 let is_on_the_way = |line: &&&str| {
@@ -173,14 +190,16 @@ impl Visitor<'_> {
                 // Only a diversion gives a connection this status, and then the port counts as open anyway.
                 ["ct", "status", "dnat", ..] => return Some(false),
                 ["ct", "state", rest @ ..] => (Key::Word("new"), rest),
-                ["meta", "l4proto", rest @ ..] | ["ip", "protocol", rest @ ..] => {
-                    (Key::Word("tcp"), rest)
-                }
-                ["meta", "nfproto", rest @ ..] => (Key::Word("ipv4"), rest),
+                [family @ ("ip" | "ip6"), ..] if *family != self.family.0 => return Some(false),
+                ["meta", "l4proto", rest @ ..]
+                | ["ip", "protocol", rest @ ..]
+                | ["ip6", "nexthdr", rest @ ..] => (Key::Word("tcp"), rest),
+                ["meta", "nfproto", rest @ ..] => (Key::Word(self.family.1), rest),
                 ["fib", "daddr", "type", rest @ ..] => (Key::Word("local"), rest),
                 ["ip", "saddr" | "daddr", address, ..] if address.starts_with("127.") => {
                     return Some(false);
                 }
+                ["ip6", "saddr" | "daddr", "::1", ..] => return Some(false),
                 _ if OTHER_PROTOCOLS.contains(first) => return Some(false),
                 // The rest may be a part of this condition, as in a concatenation.
                 [_, ".", ..] => return None,
@@ -236,7 +255,8 @@ mod tests {
         let ruleset = format!(
             "table inet f {{|chain in {{|type filter hook input priority filter; policy {policy};|{input}|}}|chain user {{|{user}|}}|}}"
         );
-        Visitor { interface: "eth0", port: 80 }.is_blocked_by(&ruleset.replace('|', "\n"))
+        Visitor { interface: "eth0", family: IPV4, port: 80 }
+            .is_blocked_by(&ruleset.replace('|', "\n"))
     }
 
     const USUAL: &str = "iifname \"lo\" counter accept|ct state related,established counter accept|\
@@ -303,10 +323,31 @@ mod tests {
     #[test]
     fn only_active_tables_for_ipv4_count() {
         let closed = "chain in {\ntype filter hook input priority 0; policy drop;\n}\n}";
-        let visitor = Visitor { interface: "eth0", port: 80 };
+        let visitor = Visitor { interface: "eth0", family: IPV4, port: 80 };
         assert!(visitor.is_blocked_by(&format!("table ip f {{\n{closed}")));
         for head in ["table ip6 f {", "table ip f {\nflags dormant"] {
             assert!(!visitor.is_blocked_by(&format!("{head}\n{closed}")), "{head}");
         }
+    }
+
+    #[test]
+    fn host_without_ipv4_is_judged_by_its_rules_for_ipv6() {
+        let route = |name| {
+            format!(
+                "{0} 00 {0} 00 {0} 00000400 00000001 00000000 00000003 {name}\n",
+                "0".repeat(32)
+            )
+        };
+        let ipv6 = route("lo") + &route("ens3");
+        assert_eq!(way_in("eth0 00000000 0100000A", &ipv6), Some(("eth0", IPV4)));
+        assert_eq!(way_in("docker0 000011AC 00000000", &ipv6), Some(("ens3", IPV6)));
+        let blocks = |table, rule| {
+            let rules = format!(
+                "table {table} f {{\nchain in {{\ntype filter hook input priority 0;\n{rule}\n}}\n}}"
+            );
+            Visitor { interface: "ens3", family: IPV6, port: 80 }.is_blocked_by(&rules)
+        };
+        assert!(blocks("ip6", "tcp dport 80 drop") && blocks("inet", "meta nfproto ipv6 drop"));
+        assert!(!blocks("ip", "tcp dport 80 drop") && !blocks("inet", "ip protocol tcp drop"));
     }
 }
