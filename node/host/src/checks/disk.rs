@@ -52,10 +52,8 @@ pub(super) async fn probe(facts: &Facts, check: &CheckSpec, probe: &DiskSpec) ->
         Ok(Usage::Measured { is_mount_point: false, .. } | Usage::Missing(_))
             if check.name.item().is_some() && !probe.mounted =>
         {
-            // A container has no such file.
-            let fstab = tokio::fs::read("/etc/fstab").await.unwrap_or_default();
             let is_missed =
-                mounts::is_permanent(&String::from_utf8_lossy(&fstab), Path::new(&probe.path));
+                mounts::is_permanent(&super::volumes::fstab().await, Path::new(&probe.path));
             let run = CheckRun::new(Verdict::Pass, format!("{} is no longer mounted", probe.path));
             return run
                 .and(is_missed.then(|| (Verdict::Fail, "but /etc/fstab lists it".to_owned())));

@@ -5,6 +5,7 @@ use crate::{
         bindings::{self, units},
         listener,
         result::CheckRun,
+        volumes,
     },
     managers::systemd::one_offs,
     managers::{engines, programs},
@@ -47,10 +48,8 @@ pub(super) async fn list(
         ("sites", found.sites.iter().map(|site| site.url.clone()).collect())
     } else {
         let points = mounts::mount_points(&facts.places().proc, |point| items.covers(point));
-        (
-            "file systems",
-            points.map_err(|error| format!("the mount table cannot be read: {error}"))?,
-        )
+        let points = points.map_err(|error| format!("the mount table cannot be read: {error}"))?;
+        ("file systems", volumes::with_missing(facts, &volumes::fstab().await, points).await)
     };
     if matches!(items.probe, ProbeSpec::Container(it) if it.socket.is_none())
         && check.service.is_some()

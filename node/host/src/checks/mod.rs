@@ -7,7 +7,7 @@
 //! - `host_checks`, `averages`, `processes`, `disk`, `file`, `log`, `smart` and `systemd_unit` test the host.
 //! - `site` asks the sites of a web server, and `listener` watches ports without a connection.
 //! - `work` watches the processes and visitors of a running service. `program` also asks its manager.
-//! - `items` lists what a pattern covers, and `bindings` what `each` means on this host.
+//! - `items` lists what a pattern covers, and `bindings` what `each` means on this host. `volumes` adds those that are missing.
 //! - `bound_probe` asks a unit on its current address. `service` adds its state to a result.
 //! - `resting` leaves out a request that would start a service, and `remote_rest` does so for other hosts.
 //! - `launched` finds the stop of a service that a runbook would start with a program of the user.
@@ -57,6 +57,7 @@ mod systemd_unit;
 mod tcp;
 mod tls;
 pub mod tools;
+mod volumes;
 pub mod watched;
 pub(crate) mod work;
 

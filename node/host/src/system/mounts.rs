@@ -222,6 +222,17 @@ pub(crate) fn is_permanent(fstab: &str, point: &Path) -> bool {
     })
 }
 
+/// The name under which systemd mounts it.
+pub(crate) fn unit_of_mount(point: &str) -> String {
+    let byte = |(place, byte): (usize, u8)| match byte {
+        b'/' => "-".to_owned(),
+        b'.' if place > 0 => ".".to_owned(),
+        _ if byte.is_ascii_alphanumeric() || b":_".contains(&byte) => char::from(byte).to_string(),
+        _ => format!("\\x{byte:02x}"),
+    };
+    String::from_iter(point.trim_matches('/').bytes().enumerate().map(byte)) + ".mount"
+}
+
 /// A folder on the file system of a path or a device.
 pub(crate) fn folder_of(proc: &Path, path: &Path) -> io::Result<PathBuf> {
     let path = &meant(path);

@@ -53,16 +53,6 @@ fn entries(fstab: &str) -> impl Iterator<Item = (&str, PathBuf, Vec<&str>)> {
     })
 }
 
-fn unit_of_mount(point: &str) -> String {
-    let byte = |(place, byte): (usize, u8)| match byte {
-        b'/' => "-".to_owned(),
-        b'.' if place > 0 => ".".to_owned(),
-        _ if byte.is_ascii_alphanumeric() || b":_".contains(&byte) => char::from(byte).to_string(),
-        _ => format!("\\x{byte:02x}"),
-    };
-    String::from_iter(point.trim_matches('/').bytes().enumerate().map(byte)) + ".mount"
-}
-
 impl Boot {
     /// Whether a script names it that doesn't belong to this unit.
     fn has_script_for(&self, name: &str, own: &str) -> bool {
@@ -215,7 +205,7 @@ impl Look<'_> {
                     .any(|top| Path::new(&it.mount).starts_with(top))
         });
         for (point, kind) in BTreeSet::from_iter(used.map(|it| (&it.mount, &it.kind))) {
-            let unit = self.unit(&unit_of_mount(point)).await?;
+            let unit = self.unit(&mounts::unit_of_mount(point)).await?;
             let has_own_file = !unit.fragment_path.is_empty() && unit.source_path != "/etc/fstab";
             let is_automounted =
                 all.iter().any(|it| it.kind == "autofs" && Path::new(point).starts_with(&it.mount));
@@ -278,6 +268,6 @@ mod tests {
 
     #[test]
     fn mount_has_the_name_that_systemd_gives_it() {
-        assert_eq!(unit_of_mount("/srv/my-shop/.data"), r"srv-my\x2dshop-.data.mount");
+        assert_eq!(mounts::unit_of_mount("/srv/my-shop/.data"), r"srv-my\x2dshop-.data.mount");
     }
 }
