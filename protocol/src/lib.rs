@@ -36,6 +36,7 @@ pub mod upgrade;
 pub mod uplink;
 
 pub use protocol_documents as document;
+pub use protocol_formats as formats;
 pub use protocol_ledger as ledger;
 pub use protocol_records as record;
 pub use protocol_records::trigger;

@@ -13,7 +13,7 @@ use crate::{
     },
 };
 use node_disk::blocking::run_blocking;
-use protocol::document::spec::{CheckSpec, ProbeSpec};
+use protocol::document::{Check, Probe};
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::Path,
@@ -30,11 +30,11 @@ pub(crate) struct Gaps {
 }
 
 /// `checks` are those of this host. Until a mesh has recipes, `discover` offers them, so their services count as watched.
-pub(crate) async fn gaps(facts: &Facts, checks: &[CheckSpec]) -> Result<Gaps, String> {
-    let of_programs = checks.iter().filter(|it| matches!(it.probe, ProbeSpec::Program(_)));
+pub(crate) async fn gaps(facts: &Facts, checks: &[Check]) -> Result<Gaps, String> {
+    let of_programs = checks.iter().filter(|it| matches!(it.probe, Probe::Program(_)));
     let patterns = Vec::from_iter(of_programs.filter_map(|it| Some(it.items()?.pattern)));
     let (names, mut notes) = programs::names(facts, &patterns).await?;
-    let mut account = |name: &str, is_of_kind: fn(&ProbeSpec) -> bool| {
+    let mut account = |name: &str, is_of_kind: fn(&Probe) -> bool| {
         let mut rules =
             checks.iter().filter(|it| it.items().is_some() && is_of_kind(&it.probe)).peekable();
         let is_named =
@@ -45,11 +45,11 @@ pub(crate) async fn gaps(facts: &Facts, checks: &[CheckSpec]) -> Result<Gaps, St
     };
     let mut members = Vec::new();
     for name in names {
-        account(&name, |it| matches!(it, ProbeSpec::Program(_)));
+        account(&name, |it| matches!(it, Probe::Program(_)));
         // One that can't be found has no process, or its manager has a note.
         members.extend(ProgramService::find(facts, &name, false).await.map(|it| it.members()));
     }
-    let is_of_containers = |it: &ProbeSpec| matches!(it, ProbeSpec::Container(_));
+    let is_of_containers = |it: &Probe| matches!(it, Probe::Container(_));
     if checks.iter().any(|it| is_of_containers(&it.probe)) && !engines::must_rest(facts, None).await
     {
         // That check reports an engine that doesn't answer.
@@ -65,7 +65,7 @@ pub(crate) async fn gaps(facts: &Facts, checks: &[CheckSpec]) -> Result<Gaps, St
         for unit in
             lasting.filter(|it| !it.name.contains("getty") && !it.name.starts_with("hearten"))
         {
-            account(&unit.name, |it| matches!(it, ProbeSpec::Unit(_) | ProbeSpec::Work(_)));
+            account(&unit.name, |it| matches!(it, Probe::Unit(_) | Probe::Work(_)));
         }
     }
     let mut servers = Vec::new();
@@ -75,7 +75,7 @@ pub(crate) async fn gaps(facts: &Facts, checks: &[CheckSpec]) -> Result<Gaps, St
             found
                 .sites
                 .iter()
-                .for_each(|site| account(&site.url, |it| matches!(it, ProbeSpec::Site(_))));
+                .for_each(|site| account(&site.url, |it| matches!(it, Probe::Site(_))));
             notes.extend(found.problems.iter().cloned());
             if !found.sites.is_empty() && sites::firewall::has_legacy_rules(&facts.places().proc) {
                 notes.push("the rules of iptables-legacy, except through a neighbor".to_owned());

@@ -10,7 +10,7 @@ use crate::{
 };
 use node_disk::blocking::run_blocking;
 use protocol::{
-    document::{host_probes::CpuTime, spec::CheckSpec},
+    document::{Check, host_probes::CpuTime},
     text::counted,
     types::{numbered, time::Timestamp},
 };
@@ -99,7 +99,7 @@ impl Unwatched {
 }
 
 /// `checks` are those of this host.
-pub async fn take(facts: &Facts, checks: &[CheckSpec]) -> Result<Survey, String> {
+pub async fn take(facts: &Facts, checks: &[Check]) -> Result<Survey, String> {
     let before = cpu_ticks(facts, CpuTime::Busy);
     tokio::time::sleep(CPU_SAMPLE).await;
     let ticks = before.ok().zip(cpu_ticks(facts, CpuTime::Busy).ok());

@@ -9,7 +9,8 @@ use protocol::{
         valid_documents::ValidDocuments,
         validate::parse_bundle,
     },
-    ledger::documents::{DocumentStore, Revision, specs::Draft},
+    formats::documents::unmarked,
+    ledger::documents::{DocumentStore, Revision, texts::Draft},
     types::document_key::DocumentKey,
 };
 use protocol_compat::files::{FileKind, upgrade};
@@ -37,7 +38,7 @@ pub(crate) fn convert(
             text: upgrade(FileKind::Documents, text).0,
         });
         let mut bundle = Bundle::new(mesh, number, sources.collect());
-        let Draft { documents, specs, changes } = match read(&store, &bundle) {
+        let draft = match read(&store, &bundle) {
             Ok((draft, written)) => {
                 read_at.extend(written.into_iter().map(|key| (key, number)));
                 draft
@@ -48,20 +49,16 @@ pub(crate) fn convert(
                 for source in &mut bundle.sources {
                     source.text = source.text.lines().map(|line| format!("# {line}\n")).collect();
                 }
-                Draft {
-                    documents: store.documents().clone(),
-                    specs: store.specs().clone(),
-                    changes: Vec::new(),
-                }
+                store.draft(&[]).unwrap_or_else(|_| unreachable!("nothing changes"))
             }
         };
-        let files = bundle.files_hash();
+        let (files, changes) = (bundle.files_hash(), draft.changes.clone());
         valid.change(number, &changes, files);
         bundle.valid = valid.hash();
         let bundle = SignedBundle { signatures: vec![key.sign(&bundle.signed_bytes())?], bundle };
         store.origin.extend(changes.iter().map(|change| (change.key.clone(), number)));
-        store.origin.retain(|key, _| documents.contains_key(key));
-        store.set_with(documents, specs.into());
+        store.origin.retain(|key, _| draft.documents.contains_key(key));
+        store.take(draft);
         store.revisions.push(Revision { number, at, by, bundle, files, changes });
         on_revision(&store);
         if number.is_multiple_of(SHOWN_EVERY) {
@@ -85,7 +82,7 @@ fn read(
 ) -> Result<(Draft, BTreeSet<DocumentKey>), Problems> {
     let mut parsed = parse_bundle(bundle)?;
     for one in &mut parsed {
-        one.document = one.document.clone().without_marks();
+        one.document = unmarked(one.document.clone());
     }
     let written = parsed.iter().map(|one| one.document.key()).collect();
     Ok((store.draft(&parsed)?, written))

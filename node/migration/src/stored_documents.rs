@@ -12,8 +12,9 @@ use protocol::{
         evidence::EvidenceItem,
         limits::Bounds,
         privileges::Privileges,
-        runbook::{Action, Breaker, Level, On, Param, Repeat, Retry},
+        runbook::{Breaker, Level, Param, Repeat, Retry},
     },
+    formats::documents::{Action, On},
     types::{
         document_key::DocumentKey,
         id::{Labels, Name},

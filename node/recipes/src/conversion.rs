@@ -58,7 +58,7 @@ pub(crate) fn presence(
         key.kind == DocumentKind::Check && numbered.map_or(name, |(name, _)| name) == recipe.name
     };
     let mut checks = existing.documents.iter().filter(|(key, _)| is_ours(key));
-    if checks.any(|(_, one)| one.spec().as_check().is_some_and(|check| check.each.is_some())) {
+    if checks.any(|(_, one)| one.document.as_check().is_some_and(|check| check.each.is_some())) {
         return Presence::Signed;
     }
     match replaced(recipe, hosts, existing, is_shadow) {

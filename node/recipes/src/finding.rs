@@ -7,11 +7,7 @@ use node_host::{
     services::BoundAddress,
 };
 use protocol::{
-    document::{
-        bundle::Source,
-        parse::parse,
-        spec::{CheckSpec, items::wildcard_fits},
-    },
+    document::{Check, bundle::Source, parse::parse, spec::items::wildcard_fits},
     types::{id::LABEL_BYTES_MAX, verdict::Verdict},
 };
 use serde::{Deserialize, Serialize};
@@ -202,8 +198,8 @@ impl<'a> Finding<'a> {
     }
 
     /// Its checks, without the units that others of these recipes are for.
-    pub fn checks_beside(&self, recipes: &[Recipe]) -> Vec<CheckSpec> {
-        let mut checks = self.check_specs();
+    pub fn checks_beside(&self, recipes: &[Recipe]) -> Vec<Check> {
+        let mut checks = self.checks();
         for check in
             checks.iter_mut().filter(|check| check.is_unbound() && self.recipe.rule.systemd)
         {
@@ -212,7 +208,7 @@ impl<'a> Finding<'a> {
         checks
     }
 
-    pub fn check_specs(&self) -> Vec<CheckSpec> {
+    pub fn checks(&self) -> Vec<Check> {
         // `plan` reports a recipe that these values break.
         let mut source = self.source(&self.name);
         if self.recipe.is_bound() {
@@ -220,7 +216,7 @@ impl<'a> Finding<'a> {
             source.text = tables.map(|tables| tables.to_string()).unwrap_or_default();
         }
         let documents = parse(&source).unwrap_or_default().into_iter();
-        let checks = documents.filter_map(|one| one.spec().as_check().cloned());
+        let checks = documents.filter_map(|one| one.document.as_check().cloned());
         match self.values.get("unit").or(self.values.get("path")).filter(|_| self.recipe.is_bound())
         {
             Some(item) => checks.filter_map(|check| check.for_item(item)).collect(),

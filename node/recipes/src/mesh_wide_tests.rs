@@ -7,10 +7,10 @@ use crate::{
 };
 use protocol::{
     document::{
-        Document,
+        Check, Document,
         bundle::{Bundle, Source},
         source_text::written,
-        spec::{CheckSpec, ServiceName},
+        spec::ServiceName,
         test::reference::read_tests,
         validate::read_bundle,
     },
@@ -45,7 +45,7 @@ fn discover(mesh: &mut Existing, hosts: &[Host]) -> Plan {
     plan
 }
 
-fn check(mesh: &Existing, name: &str) -> CheckSpec {
+fn check(mesh: &Existing, name: &str) -> Check {
     mesh.checks().find(|check| check.name.as_str() == name).unwrap_or_else(|| panic!("{name}"))
 }
 
@@ -87,7 +87,7 @@ fn later_hosts_and_services_need_no_document() {
 fn host_tries_the_mesh_wide_checks_for_its_own_unit() {
     let (recipes, a) = (mesh_wide(), host("a", &[("nginx.service", "")]));
     let (found, skipped) = findings(&recipes, &a.report.inventory);
-    let checks = found.iter().find(|one| one.name == "nginx").unwrap().check_specs();
+    let checks = found.iter().find(|one| one.name == "nginx").unwrap().checks();
     let names: Vec<&str> = checks.iter().map(|check| check.name.as_str()).collect();
     assert_eq!((names, skipped), (vec!["nginx:nginx.service", "nginx-runs:nginx.service"], vec![]));
     let general =
@@ -112,7 +112,7 @@ fn unedited_documents_become_what_a_new_mesh_gets() {
             let is_for_all = ["agent", "disks", "memory", "programs", "sites", "updates", "work"]
                 .iter()
                 .any(|it| key.name.as_str().starts_with(it));
-            assert!(is_for_all || mesh.documents[key].is_like(new), "{key}");
+            assert!(is_for_all || mesh.documents[key].document == new.document, "{key}");
         }
         let left = mesh.documents.keys().filter(|key| !fresh.documents.contains_key(key));
         assert!(left.clone().all(|key| key.kind.as_str() == "host"), "{:?}", Vec::from_iter(left));

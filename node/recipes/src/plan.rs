@@ -9,8 +9,7 @@ use crate::{
 };
 use protocol::{
     document::{
-        Document, Mode, Runbook, bundle::Source, parse::parse, source_text::Written,
-        spec::CheckSpec,
+        Check, Document, Mode, Runbook, bundle::Source, parse::parse, source_text::Written,
     },
     trigger::description::shortened,
     types::{
@@ -320,14 +319,14 @@ impl Existing {
         from.take_while(move |(key, _)| key.kind == kind).map(|(_, written)| &written.document)
     }
 
-    pub fn checks(&self) -> impl Iterator<Item = CheckSpec> {
+    pub fn checks(&self) -> impl Iterator<Item = Check> {
         let checks = self.documents.iter().filter(|(key, _)| key.kind == DocumentKind::Check);
-        checks.filter_map(|(_, one)| one.spec().as_check().cloned())
+        checks.filter_map(|(_, one)| one.document.as_check().cloned())
     }
 
     fn has_for_all_hosts(&self, finding: &Finding<'_>) -> bool {
         finding.label().is_none()
-            && finding.check_specs().into_iter().any(|check| {
+            && finding.checks().into_iter().any(|check| {
                 let key = DocumentKey { kind: DocumentKind::Check, name: check.name };
                 self.documents.contains_key(&key)
                     || (self.removed.contains(&key) && !finding.recipe.is_requested)

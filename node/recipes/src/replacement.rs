@@ -13,7 +13,6 @@ use protocol::{
         Channel, Check, Collect, Document, Runbook,
         bundle::Source,
         source_text::{Written, written},
-        spec::Spec,
     },
     service::ServiceStep,
     types::{
@@ -173,10 +172,12 @@ impl Change {
             merged(own_check, old.get(&keys[0])?, new.get(&keys[0])?)?,
             inherit(new.get(&keys[1])?, own_runbook, &["mode"])?,
         ];
-        let Spec::Runbook(mut unedited) = old.get(&keys[1])?.spec() else { return None };
-        unedited.plan.mode = runbook.mode;
-        let mut obstacle =
-            (own_runbook.spec() != Spec::Runbook(unedited)).then(|| "it was edited".to_owned());
+        let Document::Runbook(mut unedited) = old.get(&keys[1])?.document.clone() else {
+            return None;
+        };
+        unedited.mode = runbook.mode;
+        let mut obstacle = (own_runbook.document != Document::Runbook(unedited))
+            .then(|| "it was edited".to_owned());
         // A recipe that only had a check of its port gains one of its unit, with a runbook for crashes.
         for (added, document) in new.iter().filter(|(key, _)| !old.contains_key(key)) {
             let model = if added.kind == DocumentKind::Check { own_check } else { own_runbook };

@@ -2,10 +2,7 @@
 
 use crate::plan::Existing;
 use node_host::{http_client::parse_url, inventory::is_plain};
-use protocol::document::{
-    bundle::Source,
-    spec::{CheckSpec, ServiceName},
-};
+use protocol::document::{Check, bundle::Source, spec::ServiceName};
 
 const NAME_BYTES_MAX: usize = 44;
 
@@ -86,7 +83,7 @@ approve = {{ within = "7d" }}
         ),
     };
     let base = item.trim_end_matches(".service");
-    let covers = |check: CheckSpec| {
+    let covers = |check: Check| {
         let is_named = check.probe.item().is_some_and(|name| [item, base].contains(&name));
         check.probe.kind() == kind
             && (is_named || check.items().is_some_and(|items| items.covers(item)))

@@ -14,7 +14,7 @@ use node_api::{
     views::{DocumentRow, SCHEMA, past::SourcesView, secrets::of_notifier},
 };
 use protocol::{
-    document::{bundle::Source, parse::parse, source_text::removal, spec::NotifierSpec},
+    document::{Notifier, bundle::Source, parse::parse, source_text::removal},
     types::{
         document_key::{DocumentKey, DocumentKind},
         id::Name,
@@ -22,12 +22,12 @@ use protocol::{
 };
 use serde_json::json;
 
-fn notifiers_in(sources: &[Source]) -> Vec<NotifierSpec> {
+fn notifiers_in(sources: &[Source]) -> Vec<Notifier> {
     sources
         .iter()
         .flat_map(parse)
         .flatten()
-        .filter_map(|it| it.spec().as_notifier().cloned())
+        .filter_map(|it| it.document.as_notifier().cloned())
         .collect()
 }
 

@@ -18,12 +18,11 @@ use node_host::{
 };
 use protocol::{
     document::{
-        Selector,
+        Notifier, Selector,
         bundle::{BUNDLE_BYTES_MAX, Source},
         parse::{ALL_TABLES, parse},
         problem::did_you_mean,
         schema::{Key, Value},
-        spec::NotifierSpec,
     },
     types::id::Name,
 };
@@ -113,7 +112,7 @@ fn add(session: &Session, options: AddNotifierOptions) -> Result<(), Failure> {
     new_secrets.keys().try_for_each(|name| refuse_existing("secret", name))?;
     let mut sources = vec![Source { file: format!("notifier {name}"), text }];
     let parsed = parse(&sources[0]).map_err(usage)?;
-    let Some(notifier) = parsed.first().and_then(|one| one.spec().as_notifier()) else {
+    let Some(notifier) = parsed.first().and_then(|one| one.document.as_notifier()) else {
         unreachable!("the text has one notifier")
     };
     // Only an agent can read the secrets that exist already.
@@ -234,7 +233,7 @@ fn document(name: &Name, kind: &str, values: Values) -> Result<(String, Texts), 
 }
 
 /// Sends a test message from this process, so that a wrong notifier is never applied.
-fn try_out(session: &Session, notifier: &NotifierSpec, values: &Texts) -> Result<(), Failure> {
+fn try_out(session: &Session, notifier: &Notifier, values: &Texts) -> Result<(), Failure> {
     let failed = |error: &dyn Display| Failure::new(Exit::Failed, error.to_string());
     let mesh: MeshView = session.ask_for(Query::Mesh)?;
     let host = &session.own_name()?;

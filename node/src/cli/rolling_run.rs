@@ -270,14 +270,14 @@ impl Run<'_> {
         {
             if let std::collections::btree_map::Entry::Vacant(kind) = kinds.entry(name.base()) {
                 let key = DocumentKey { kind: DocumentKind::Check, name: name.base() };
-                let check = host_choice::document(self.session, key)?.spec();
+                let check = host_choice::document(self.session, key)?.document;
                 kind.insert(check.as_check().is_some_and(is_recorded));
             }
             passing.push((name.clone(), kinds[&name.base()]));
         }
         for name in before.pending_checks.iter().filter(|name| !kinds.contains_key(*name)) {
             let key = DocumentKey { kind: DocumentKind::Check, name: name.clone() };
-            let check = host_choice::document(self.session, key)?.spec();
+            let check = host_choice::document(self.session, key)?.document;
             if check.as_check().is_some_and(|check| is_recorded(check) && check.from.is_none()) {
                 let trial: TrialView =
                     self.session.ask_for(signed_request(&self.operator, name, before.row.id)?)?;

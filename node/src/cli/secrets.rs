@@ -19,7 +19,12 @@ use node_net::identity::{
     peer_id,
 };
 use protocol::{
-    document::{Secret, Selector, bundle::Source, secret::SealedValue, source_text::removal},
+    document::{
+        Secret, Selector,
+        bundle::Source,
+        secret::{SealedValue, SharedValue},
+        source_text::removal,
+    },
     types::{
         document_key::{DocumentKey, DocumentKind},
         id::Name,
@@ -90,8 +95,8 @@ pub(super) fn sealed(name: Name, value: &str, hosts: &[RecipientRow]) -> Result<
         Ok((host.name.to_string(), SealedValue { public_key: host.public_key, bytes }))
     };
     let recipients = hosts.iter().enumerate().map(for_host).collect::<Result<_, Failure>>()?;
-    let secret = Secret { name, recipients };
-    let text = secret.to_toml_with(&shared);
+    let secret = Secret { name, value: Some(SharedValue(shared)), recipients };
+    let text = secret.to_toml();
     Ok(Source { file: format!("secret {}", secret.name), text })
 }
 

@@ -11,10 +11,10 @@ use node_api::{
 };
 use node_recipes::{is_of_recipe, watch};
 use protocol::document::{
-    Document,
+    Check, Document, Probe,
     bundle::Source,
     source_text::{Written, removal},
-    spec::{CheckSpec, ProbeSpec, ServiceName},
+    spec::ServiceName,
 };
 
 pub(super) fn run(session: &Session, options: WatchOptions) -> Result<(), Failure> {
@@ -66,9 +66,8 @@ pub(super) fn end(
 ) -> Result<(), Failure> {
     let (operator, existing) = (documents::author(session, &change)?, discover::existing(session)?);
     let typed = name.trim_start_matches("container:");
-    let is_meant = |check: &CheckSpec| {
-        let url =
-            if let ProbeSpec::Http(http) = &check.probe { Some(http.url.as_str()) } else { None };
+    let is_meant = |check: &Check| {
+        let url = if let Probe::Http(http) = &check.probe { Some(http.url.as_str()) } else { None };
         let names = [
             Some(check.name.as_str()),
             url,
@@ -82,7 +81,7 @@ pub(super) fn end(
     };
     let (mut checks, mut own) = (Vec::new(), Vec::new());
     for (key, one) in &existing.documents {
-        if !is_of_recipe(one) && one.spec().as_check().is_some_and(is_meant) {
+        if !is_of_recipe(one) && one.document.as_check().is_some_and(is_meant) {
             if is_watched(one) { checks.push(key) } else { own.push(key) }
         }
     }

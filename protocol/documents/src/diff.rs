@@ -38,10 +38,10 @@ pub fn difference(
     changes(before, after, |_| false)
 }
 
-/// Like [`difference`]. A document that `differs` has changed, even if it is stored alike.
-pub fn changes(
-    before: &BTreeMap<DocumentKey, Document>,
-    after: &BTreeMap<DocumentKey, Document>,
+/// Like [`difference`], for any form of documents. One that `differs` has changed, even if its form is the same.
+pub fn changes<T: PartialEq>(
+    before: &BTreeMap<DocumentKey, T>,
+    after: &BTreeMap<DocumentKey, T>,
     differs: impl Fn(&DocumentKey) -> bool,
 ) -> Vec<Change> {
     let gone = before.keys().filter(|key| !after.contains_key(*key));

@@ -4,19 +4,20 @@
 //! host uses only the facts in documents. Otherwise, a compromised host could let its neighbors
 //! switch off a host of its choice.
 
+use crate::parse::standing_approval::StandingApproval;
 use protocol_types::id::{Labels, Name};
-use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
 pub use crate::host_facts::HostFacts;
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Host {
     pub name: Name,
     /// They win over the labels that the host reports.
     pub labels: Labels,
     pub address: Option<IpAddr>,
     pub description: Option<String>,
+    pub standing_approvals: Vec<StandingApproval>,
 }
 
 #[cfg(test)]

@@ -5,10 +5,6 @@ use protocol_types::word_enum;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-pub use crate::stored::probe::{
-    ContainerProbe, DiskOptions, FileOptions, ItemRules, LogProbe, ProcessOptions,
-};
-
 word_enum! {
     /// The meaning of the exit codes of a command.
     pub enum ExitCodes {

@@ -5,7 +5,7 @@
 //! its own runbook. The lower levels depend on the higher ones, so they have to be repaired after
 //! them. The same ladder can build a new environment from nothing.
 
-use crate::{By, Document, Mode, OnUnknown, Runbook, Selector, Step, runbook::Level};
+use crate::{By, Mode, OnUnknown, Runbook, Selector, Step, runbook::Level};
 use protocol_types::{
     id::{Name, PeerId},
     silence::Silence,
@@ -139,16 +139,14 @@ const fn stricter(left: Mode, right: Mode) -> Mode {
 
 /// Whether a plan only contains steps from the runbooks of the ladder's levels. This makes sure
 /// that only commands written by an operator run.
-///
-/// `documents` are in the order in which they were applied. If a runbook was changed, only its
-/// latest text counts.
-pub fn is_made_of(plan: &Runbook, ladder: &Ladder, documents: &[Document]) -> bool {
-    let written = |name: &Name| {
-        documents.iter().rev().find_map(|document| {
-            let Document::Runbook(runbook) = document else { return None };
-            (runbook.name == *name).then_some(runbook)
-        })
-    };
+pub fn is_made_of(
+    plan: &Runbook,
+    ladder: &Ladder,
+    runbook: impl Fn(&Name) -> Option<Runbook>,
+) -> bool {
+    let runbooks =
+        BTreeMap::from_iter(ladder.levels.iter().map(|it| (&it.runbook, runbook(&it.runbook))));
+    let written = |name: &Name| runbooks.get(name)?.as_ref();
     let first = plan.steps.first().and_then(|step| step.level.as_ref());
     let collected = first.and_then(|level| written(&level.runbook));
     let evidence = collected.is_some_and(|runbook| runbook.evidence == plan.evidence);

@@ -6,8 +6,7 @@
 //! [`validate`] checks them against each other, and [`problem`] describes mistakes. [`diff`]
 //! compares two sets of documents, and [`bundle`] is what an operator signs.
 //!
-//! Hearten itself decides by the types in `spec`, which can grow. `stored` has the forms
-//! that a ledger keeps.
+//! Each document has one type, which can change freely. The crate `protocol-formats` has the forms that a ledger stores.
 
 pub mod agentless_host;
 pub mod anomaly;
@@ -16,6 +15,7 @@ pub mod careful_steps;
 pub mod command;
 mod criteria;
 pub mod diff;
+mod document;
 pub mod evidence;
 pub mod host;
 pub mod host_facts;
@@ -50,7 +50,6 @@ pub mod smtp;
 mod source;
 pub mod source_text;
 pub mod spec;
-mod stored;
 pub mod stream;
 mod table_macro;
 pub mod template;
@@ -60,8 +59,8 @@ pub mod validate;
 
 pub use agentless_host::AgentlessHost;
 pub use anomaly::{Ahead, Unusual};
-pub use check::Check;
 pub use criteria::{Expiry, TextMatch, Thresholds, TlsOptions};
+pub use document::{Document, Documents};
 pub use evidence::{Collect, EvidenceItem};
 pub use host::Host;
 pub use host_facts::HostFacts;
@@ -69,17 +68,14 @@ pub use host_power::{Argument, Fence, Given, Power, Ssh, Wake};
 pub use ladder::{Ladder, LadderLevel, Scope};
 pub use limits::{Bounds, GROUP_MIN, Limits};
 pub use maintenance::{Maintenance, Schedule, SilencePolicy};
-pub use mesh_settings::{CheckIn, CheckInMethod, LaterSettings, MeshSettings};
+pub use mesh_settings::{CheckIn, CheckInMethod, MeshSettings};
 pub use notification_policy::{Escalate, Policy, Quiet, Route};
-pub use notifier::{Channel, Notifier, NotifierOptions, Where};
-pub use probe::{
-    AggregateProbe, AlertProbe, DiskProbe, FactKind, FileProbe, HostLabel, HttpProbe, IcmpProbe,
-    JobProbe, Jobs, LoadProbe, PluginProbe, Probe, ProcessProbe, Quorum, Setting, SmartProbe,
-};
+pub use notifier::{Channel, Notifier, Where};
+pub use probe::{AlertProbe, FactKind, HostLabel, Jobs, Quorum, Setting};
 pub use regex::Pattern;
 pub use runbook::{
     Action, Approve, Breaker, By, Effect, HttpCall, LOCAL_STEPS_MAX, Mode, On, OnUnknown, Param,
-    ParamKind, ParamSource, Repeat, Retry, Rollout, Runbook, SignalField, Step, StepOptions,
+    ParamKind, ParamSource, Repeat, Retry, Rollout, Runbook, SignalField, Step,
 };
 pub use secret::Secret;
 pub use selector::{Condition, Selector};
@@ -87,8 +83,9 @@ pub use self_check::{Measured, MeshProbe};
 pub use service_hours::ServiceHours;
 pub use severity::Severity;
 pub use smtp::{Login, Mail, Security};
-pub use stored::{check, marks};
+pub use spec::{
+    check::{Check, Override},
+    kinds::Probe,
+};
 pub use stream::{Begin, Case, Mapping, Mechanism, Stream, Tls};
 pub use template::{Template, TemplateError};
-
-pub use stored::document::Document;

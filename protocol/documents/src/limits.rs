@@ -59,8 +59,9 @@ impl fmt::Display for Bounds {
 }
 
 /// The limits of the mesh. If several of them apply, the strictest wins. `default()` limits nothing.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Limits {
     pub mesh: Bounds,
     pub per_label: BTreeMap<String, Bounds>,
+    pub starts_without_quorum: bool,
 }

@@ -1,12 +1,11 @@
 //! The settings of the mesh itself.
 
+use crate::spec::ClientSpec;
 use protocol_types::word_enum;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-pub use crate::stored::document::LaterSettings;
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MeshSettings {
     pub voters_max: u32,
     pub voter_gone_after: Duration,
@@ -19,13 +18,19 @@ pub struct MeshSettings {
     pub storm_at_least: u32,
     pub storm_window: Duration,
     pub storm_calm: Duration,
+    pub has_storm_calm: bool,
     pub check_in: Option<CheckIn>,
+    pub check_in_client: ClientSpec,
     pub notify_on_hold: Duration,
     pub budget_lifetime: Duration,
     pub signed_labels: bool,
-    pub web_url: Option<String>,
+    /// In the order in which they are preferred.
+    pub web_urls: Vec<String>,
     pub keep_incidents: u32,
     pub silences: Option<crate::SilencePolicy>,
+    pub alerts_expire_after: Duration,
+    pub ask_before_healing: bool,
+    pub no_letter: bool,
 }
 
 /// An external dead man's switch: a URL that expects regular requests and notifies a person if they

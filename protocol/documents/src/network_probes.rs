@@ -3,8 +3,6 @@
 use protocol_types::word_enum;
 use serde::{Deserialize, Serialize};
 
-pub use crate::stored::probe::{DnsProbe, RequestOptions, SocketProbe, Viewpoints};
-
 /// Begins the address of a Unix socket.
 pub const UNIX: &str = "unix://";
 
@@ -13,17 +11,6 @@ pub const UNIX: &str = "unix://";
 pub struct ClientIdentity {
     pub certificate: String,
     pub key: String,
-}
-
-/// A field that an answer must have.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct JsonTest {
-    /// A JSON pointer.
-    pub at: String,
-    /// The allowed values, as text. Empty allows all.
-    pub is: Vec<String>,
-    pub min: Option<u32>,
-    pub max: Option<u32>,
 }
 
 word_enum! {

@@ -1,18 +1,11 @@
 //! Notifiers: the channels through which people are notified.
 
-use crate::{Policy, Template};
+use crate::{Mail, Policy, Route, Template, command::Command, spec::ClientSpec};
 use protocol_types::{id::Name, word_enum};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
-pub use crate::limits::{Bounds, GROUP_MIN, Limits};
-pub use crate::mesh_settings::{CheckIn, CheckInMethod, LaterSettings, MeshSettings};
-
-pub use crate::stored::document::NotifierOptions;
-
-pub use crate::stored::channel::Channel;
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Notifier {
     pub name: Name,
     pub channel: Channel,
@@ -20,12 +13,71 @@ pub struct Notifier {
     pub text: Option<Template>,
     pub body: Option<Template>,
     pub policy: Policy,
+    pub client: ClientSpec,
+    /// Whether messages contain what checks, steps and services have printed.
+    pub quotes: bool,
 }
 
 impl Notifier {
     /// Whether it sends notifications itself, and doesn't forward them to other notifiers.
     pub const fn is_a_way(&self) -> bool {
         !matches!(self.channel, Channel::Route(_))
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Channel {
+    Webhook(WebhookRequest),
+    /// A message to Slack or a compatible service.
+    Slack {
+        /// Anyone who knows this URL can post to the channel.
+        url: Where,
+    },
+    /// An event for PagerDuty. A notification triggers it, and the end of the incident resolves it.
+    PagerDuty {
+        url: Where,
+        /// Name of the secret with the integration key.
+        routing_key: Name,
+        /// `critical`, `error`, `warning` or `info`. Default: the severity of the incident.
+        severity: Option<String>,
+    },
+    Ntfy {
+        url: Where,
+        /// Name of the secret with the access token, if the topic needs one.
+        token: Option<Name>,
+        /// Priority from 1 to 5. The end of an incident always has normal priority.
+        priority: u32,
+    },
+    Mail(Mail),
+    /// A program on the leader's host. It reads the notification from its standard input.
+    Command {
+        command: Command,
+        /// Time limit. Default: 20s.
+        timeout: Duration,
+    },
+    /// Forwards to other notifiers: those of the first route that matches. The last route matches
+    /// everything.
+    Route(Vec<Route>),
+    Service(ServiceChannel),
+}
+
+impl Channel {
+    pub const fn kind(&self) -> &'static str {
+        match self {
+            Self::Webhook(_) => "webhook",
+            Self::Service(channel) => channel.service.as_str(),
+            Self::Slack { .. } => "slack",
+            Self::PagerDuty { .. } => "pagerduty",
+            Self::Ntfy { .. } => "ntfy",
+            Self::Mail(_) => "smtp",
+            Self::Command { .. } => "command",
+            Self::Route(_) => "route",
+        }
+    }
+
+    /// The routes to other notifiers. Only a route has some.
+    pub fn routes(&self) -> &[Route] {
+        if let Self::Route(routes) = self { routes } else { &[] }
     }
 }
 

@@ -12,11 +12,6 @@ use std::{collections::BTreeMap, time::Duration};
 
 pub use crate::criteria::{Expiry, TextMatch, Thresholds, TlsOptions};
 
-pub use crate::stored::probe::{
-    AggregateProbe, DiskProbe, FileProbe, HttpProbe, IcmpProbe, JobProbe, LoadProbe, PluginProbe,
-    Probe, ProcessProbe, SmartProbe,
-};
-
 /// How long a job can run after it has reported its start. A declared limit sorts first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum RunTime {

@@ -51,7 +51,7 @@ impl Problems {
         self.more
     }
 
-    pub(super) fn one(problem: Problem) -> Self {
+    pub fn one(problem: Problem) -> Self {
         Self { kept: vec![problem], more: 0 }
     }
 

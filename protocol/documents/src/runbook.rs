@@ -2,25 +2,27 @@
 //! drastic.
 
 use crate::{
-    Bounds, EvidenceItem, Power, Selector, Severity,
+    Bounds, EvidenceItem, Fence, Power, Selector, Severity, Ssh, Wake,
     command::Command,
     privileges::{Privileges, StepSecrets},
+    spec::ClientSpec,
 };
 use protocol_types::{
     id::{Name, PeerId},
+    silence::Silence,
     verdict::Verdict,
     word_enum,
 };
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, time::Duration};
 
-pub use crate::stored::runbook::{Action, On, StepOptions};
-
 /// What to do about a trigger: evidence to collect, steps to run, and limits.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Runbook {
     pub name: Name,
     pub on: On,
+    /// After the agent has started, the check has this time for its first pass.
+    pub start_delay: Option<Duration>,
     /// The mildest verdict that it handles: `warn` or `fail`. Default: `warn`.
     pub mildest: Verdict,
     pub selector: Selector,
@@ -38,10 +40,29 @@ pub struct Runbook {
     /// Limits for this runbook, in addition to those of the mesh.
     pub bounds: Bounds,
     pub breaker: Option<Breaker>,
-    pub repeat: Repeat,
+    /// Without it, only a step that did not help is skipped.
+    pub repeat: Option<Repeat>,
     pub params: Vec<Param>,
     pub rollout: Rollout,
     pub lock: Option<Name>,
+}
+
+/// What starts a runbook.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum On {
+    Check(Name),
+    /// A host is silent in this way.
+    Peer(Silence),
+    /// This ladder runs it as one of its levels.
+    Ladder(Name),
+    /// Only `hearten runbook run` starts it.
+    Operator,
+}
+
+impl On {
+    pub const fn check(&self) -> Option<&Name> {
+        if let Self::Check(check) = self { Some(check) } else { None }
+    }
 }
 
 word_enum! {
@@ -131,14 +152,13 @@ word_enum! {
     }
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Step {
     pub name: String,
     pub action: Action,
     pub by: By,
     pub timeout: Duration,
-    /// Zero if it is not set. See [`Self::time_to_recover`].
-    pub settle: Duration,
+    pub settle: Option<Duration>,
     pub effect: Effect,
     pub retry: Retry,
     pub on_unknown: Option<OnUnknown>,
@@ -154,18 +174,37 @@ pub struct Step {
     pub privileges: Privileges,
     pub secrets: StepSecrets,
     pub without_quorum: bool,
+    pub umask: Option<u32>,
+    /// The command gets a token with which a new machine takes the place of the host.
+    pub replaces_host: bool,
+    /// For an `http` step. The plan of an incident lacks it.
+    pub client: ClientSpec,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Action {
+    Run(Command),
+    Notify(Name),
+    /// Runs the heal phase of the plugin whose check failed.
+    Heal,
+    Http(HttpCall),
+    Fence(Fence),
+    Wake(Wake),
+    Ssh(Ssh),
+    /// Restarts this container, or else the one of the check.
+    RestartContainer(Option<String>),
+}
+
+impl Action {
+    pub const fn command(&self) -> Option<&Command> {
+        if let Self::Run(command) = self { Some(command) } else { None }
+    }
 }
 
 impl Step {
     /// Whether the step has restrictions or secrets, which a surgeon would ignore.
     pub fn needs_agent(&self) -> bool {
-        self.privileges.is_restricted()
-            || !self.secrets.is_empty()
-            || self.options().umask.is_some()
-    }
-
-    pub fn options(&self) -> StepOptions {
-        self.action.options()
+        self.privileges.is_restricted() || !self.secrets.is_empty() || self.umask.is_some()
     }
 
     /// What to do after an attempt of this step with an unknown outcome.
@@ -244,6 +283,12 @@ impl Retry {
     }
 }
 
+/// How long a service may take to work again after a successful step without `settle`.
+pub const TIME_TO_RECOVER: Duration = Duration::from_secs(30);
+
+/// How long a service may take to start after a boot, unless its runbook sets `start_delay`.
+pub const START_DELAY: Duration = Duration::from_secs(120);
+
 /// How many steps of a runbook can run without a quorum. Their reports share one log record.
 pub const LOCAL_STEPS_MAX: usize = 8;
 
@@ -294,6 +339,14 @@ word_enum! {
 }
 
 impl Runbook {
+    /// What an incident keeps of it. A worker takes the proxy and the certificates from the signed text.
+    #[must_use]
+    pub fn to_plan(&self) -> Self {
+        let mut plan = self.clone();
+        plan.steps.iter_mut().for_each(|step| step.client = ClientSpec::default());
+        plan
+    }
+
     /// The steps that a host with a budget may run without a quorum. They are the first ones.
     pub fn local_steps(&self) -> impl Iterator<Item = &Step> {
         self.steps.iter().take_while(|step| step.without_quorum && self.mode == Mode::Auto)

@@ -1,6 +1,6 @@
 //! Which documents an author with a scope may change: those that can't affect any other host.
 
-use crate::{Action, By, Condition, On, Selector, Step, spec::Spec};
+use crate::{Action, By, Condition, Document, On, Selector, Step};
 use protocol_types::{
     document_key::{DocumentKey, DocumentKind},
     operators::Scope,
@@ -24,7 +24,7 @@ pub enum TriggerScopeError {
     GroupOrJob,
 }
 
-impl Spec {
+impl Document {
     /// Refuses a runbook for a group or a job. A host in the scope may only stand in for them.
     pub fn check_trigger_scope(
         &self,

@@ -15,9 +15,11 @@ use std::collections::BTreeMap;
 const RECIPIENTS: &str = "\n[secret.recipients]\n";
 const WITHOUT_RECIPIENTS: &str = "recipients = {} # left out: ";
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Secret {
     pub name: Name,
+    /// Without it, each recipient has the value itself.
+    pub value: Option<SharedValue>,
     /// By the name that each host had when the operator signed. Only the key counts.
     pub recipients: BTreeMap<String, SealedValue>,
 }
@@ -43,15 +45,11 @@ impl Secret {
     }
 
     pub fn to_toml(&self) -> String {
-        self.text("")
-    }
-
-    /// The text for recipients that have the key to this value.
-    pub fn to_toml_with(&self, value: &[u8]) -> String {
-        self.text(&format!("value = \"{}\"\n", BASE64.encode(value)))
-    }
-
-    fn text(&self, value: &str) -> String {
+        let value = self
+            .value
+            .as_ref()
+            .map(|it| format!("value = \"{}\"\n", BASE64.encode(&it.0)))
+            .unwrap_or_default();
         let line = |(host, sealed): (&String, &SealedValue)| {
             let (key, bytes) = (BASE64.encode(&sealed.public_key), BASE64.encode(&sealed.bytes));
             format!("{} = \"{key}:{bytes}\"\n", toml::Value::from(host.as_str()))
@@ -61,7 +59,7 @@ impl Secret {
     }
 }
 
-/// The text of [`Secret::to_toml_with`], with a hash in the place of its recipients. Operators sign this form.
+/// The text of a secret with a shared value, with a hash in the place of its recipients. Operators sign this form.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Abridged {
     pub name: Name,
@@ -125,7 +123,7 @@ mod tests {
     fn secret_is_read_as_it_was_written_and_needs_the_newest_format() {
         let sealed = SealedValue { public_key: [7; 32], bytes: vec![1, 2, 3] };
         let recipients = BTreeMap::from([("db-1.example.org".to_owned(), sealed)]);
-        let secret = Secret { name: Name::parse("smtp").unwrap(), recipients };
+        let secret = Secret { name: Name::parse("smtp").unwrap(), value: None, recipients };
         let parsed = parse(&Source { file: "s".to_owned(), text: secret.to_toml() }).unwrap();
         assert!(parsed[0].newer_key().is_some());
         assert_eq!(parsed[0].document, Document::Secret(secret));
@@ -133,10 +131,11 @@ mod tests {
 
     #[test]
     fn only_the_recipients_of_a_shared_value_are_left_out_of_the_signed_text() {
-        let secret = |host: &str| {
+        let secret = |host: &str, value: Option<u8>| {
             let sealed = SealedValue { public_key: [7; 32], bytes: vec![1, 2, 3] };
             Secret {
                 name: Name::parse("smtp").unwrap(),
+                value: value.map(|it| SharedValue(vec![it])),
                 recipients: [(host.to_owned(), sealed)].into(),
             }
         };
@@ -144,13 +143,13 @@ mod tests {
             let source = Source { file: "s".to_owned(), text: text.to_owned() };
             Bundle::new([0; 32], 1, vec![source]).files_hash()
         };
-        let whole = secret("db-1").to_toml_with(&[4]);
+        let whole = secret("db-1", Some(4)).to_toml();
         let short = Abridged::of(&whole).unwrap().text;
         assert!(!short.contains("db-1") && Abridged::is_one(&short) && !Abridged::is_one(&whole));
         assert_eq!(hash(&whole), hash(&short));
-        assert_ne!(hash(&whole), hash(&secret("db-2").to_toml_with(&[4])));
-        assert_ne!(hash(&whole), hash(&secret("db-1").to_toml_with(&[5])));
-        for text in [secret("db-1").to_toml(), whole + "[limits]\nat_once = 9\n", short] {
+        assert_ne!(hash(&whole), hash(&secret("db-2", Some(4)).to_toml()));
+        assert_ne!(hash(&whole), hash(&secret("db-1", Some(5)).to_toml()));
+        for text in [secret("db-1", None).to_toml(), whole + "[limits]\nat_once = 9\n", short] {
             assert_eq!(Abridged::of(&text), None, "{text}");
         }
     }

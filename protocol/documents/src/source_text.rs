@@ -7,8 +7,10 @@
 use crate::{
     Document,
     bundle::Source,
-    parse::{parse, parse_tests, part::Parsed},
-    spec::Spec,
+    parse::{
+        parse, parse_tests,
+        part::{Parsed, Spelling},
+    },
 };
 use protocol_types::document_key::{DocumentKey, DocumentKind};
 use std::collections::BTreeMap;
@@ -19,19 +21,7 @@ pub struct Written {
     /// Contains exactly this document and ends with a newline.
     pub text: String,
     pub document: Document,
-}
-
-impl Written {
-    pub fn spec(&self) -> Spec {
-        let source = Source { file: self.file.clone(), text: self.text.clone() };
-        let parsed = parse(&source).into_iter().flatten().find(|one| one.document == self.document);
-        parsed.map_or_else(|| self.document.to_spec(), |one| one.spec)
-    }
-
-    /// Whether both mean the same. Equal stored documents don't show that.
-    pub fn is_like(&self, other: &Self) -> bool {
-        self.document == other.document && (self.text == other.text || self.spec() == other.spec())
-    }
+    pub spelling: Spelling,
 }
 
 /// Returns every document of a file with its text. Returns nothing if the file is invalid.
@@ -58,7 +48,10 @@ pub fn written(source: &Source) -> BTreeMap<DocumentKey, Written> {
             }
         };
         let (file, document) = (source.file.clone(), one.document.clone());
-        all.insert(one.document.key(), Written { file, text, document });
+        all.insert(
+            one.document.key(),
+            Written { file, text, document, spelling: one.spelling.clone() },
+        );
     }
     all
 }
@@ -80,7 +73,7 @@ fn own_lines(lines: &[&str], starts: &[usize], one: &Parsed) -> String {
 fn reads_as(text: &str, one: &Parsed) -> bool {
     let source = Source { file: String::new(), text: text.to_owned() };
     parse(&source).is_ok_and(|parsed| match parsed.as_slice() {
-        [only] => only.document == one.document && only.spec == one.spec,
+        [only] => only.document == one.document && only.spelling == one.spelling,
         _ => false,
     })
 }

@@ -11,11 +11,25 @@
 ///
 /// A row with a type becomes a field. `since` is the first format that has the key. The braces hold
 /// the fields that follow from several keys, each with the function that reads it.
+///
+/// With `=> Type = function`, that function reads the whole table.
 macro_rules! table {
     ($(#[doc = $about:literal])* $name:ident = $header:literal $(, one_of = $one_of:expr)?;
      $($(#[doc = $doc:literal])* $key:ident: $value:expr $(, $option:ident = $content:expr)*;)*) => {
         $crate::schema::table!(@table $name $header [$($one_of)?] [$($about)*]
             $({ $key [$($doc)*] $value, |key| { $(key.$option = $content;)* } })*);
+    };
+    ($(#[doc = $about:literal])* $name:ident = $header:literal $(, one_of = $one_of:expr)? => $type:ident = $read:expr;
+     $($(#[doc = $doc:literal])* $key:ident: $value:expr $(, $option:ident = $content:expr)*;)*) => {
+        $crate::schema::table!(@table $name $header [$($one_of)?] [$($about)*]
+            $({ $key [$($doc)*] $value, |key| { $($crate::schema::table!(@set key $option $content);)* } })*);
+
+        impl $crate::spec::field::FromTable for $type {
+            fn from_table(table: &mut $crate::parse::reader::Reader<'_, '_>) -> Option<Self> {
+                $($($crate::schema::table!(@gate table $key $option $content);)*)*
+                table.with($read)
+            }
+        }
     };
     ($(#[doc = $about:literal])* $name:ident = $header:literal $(, one_of = $one_of:expr)?
      => $spec:ident { $($(#[doc = $meaning:literal])* $field:ident: $field_type:ty = $read:expr,)* };
@@ -69,17 +83,3 @@ macro_rules! table {
     (@or_none $one_of:expr) => { $one_of };
 }
 pub(crate) use table;
-
-/// Lets a spec stand in for its stored part, so that its readers see all keys in one place.
-macro_rules! extends {
-    ($spec:ident.$field:ident: $stored:ty) => {
-        impl std::ops::Deref for $spec {
-            type Target = $stored;
-
-            fn deref(&self) -> &$stored {
-                &self.$field
-            }
-        }
-    };
-}
-pub(crate) use extends;

@@ -4,7 +4,7 @@
 //! that names a known host decides. A later one may name the host that only probed it.
 
 use crate::{Ledger, host_table::Mark};
-use protocol_documents::{AlertProbe, HostLabel, spec::ProbeSpec};
+use protocol_documents::{AlertProbe, HostLabel, Probe};
 use protocol_types::feature::Feature;
 use protocol_types::{
     alert::{self, Alert},
@@ -34,8 +34,8 @@ impl Ledger {
     /// A check that selects this alert, if no such check knows its host.
     pub fn lacks_host(&self, alert: &Alert) -> Option<(&Name, &AlertProbe)> {
         let mut lacking = None;
-        for check in self.documents.check_specs() {
-            if let ProbeSpec::Alert(probe) = &check.probe
+        for check in self.documents.checks() {
+            if let Probe::Alert(probe) = &check.probe
                 && probe.labels.fits(&alert.labels)
             {
                 if probe.host == HostLabel::Any || !hosts_of(self, probe, alert).is_empty() {
@@ -50,8 +50,8 @@ impl Ledger {
     /// The number of active alerts that make no check fail on any host.
     pub fn unmatched_alerts(&self, at: Timestamp) -> usize {
         let is_matched = |alert: &Alert| {
-            self.documents.check_specs().any(|check| {
-                let ProbeSpec::Alert(probe) = &check.probe else { return false };
+            self.documents.checks().any(|check| {
+                let Probe::Alert(probe) = &check.probe else { return false };
                 let mut hosts = self.roster.hosts().map(|(_, host)| host);
                 probe.labels.fits(&alert.labels)
                     && hosts.any(|host| {

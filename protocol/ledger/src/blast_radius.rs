@@ -10,7 +10,7 @@ use crate::{
     recent_repairs::{Begun, HOUR},
     shared_check::spec_of_others,
 };
-use protocol_documents::{Bounds, GROUP_MIN, Rollout, Runbook, Selector, spec::ProbeSpec};
+use protocol_documents::{Bounds, GROUP_MIN, Probe, Rollout, Runbook, Selector};
 use protocol_records::Trigger;
 use protocol_types::{
     id::{Name, PeerId},
@@ -82,7 +82,7 @@ pub(super) fn within_bounds_with(
     reserved: &[&Incident],
 ) -> Result<(), Refusal> {
     let Some(plan) = &incident.plan else { return Ok(()) };
-    let limits = ledger.documents().limits_spec();
+    let limits = ledger.documents().limits();
     let running = ledger.incidents.under_repair(at).filter(|other| other.id != incident.id);
     let others: Vec<&Incident> = running.chain(reserved.iter().copied()).collect();
     let may_begin: Vec<Begun> = reserved
@@ -278,9 +278,9 @@ fn needs_no_minimum(ledger: &Ledger, incident: &Incident, group: &BTreeSet<PeerI
     // A drained host must not stay out of service because another one fails meanwhile.
     let has_begun = !incident.attempts.is_empty();
     // A ladder and the runbook of an aggregate check exist for the case that too few hosts are healthy.
-    let check = incident.trigger.check().and_then(|check| ledger.documents().check_spec(check));
+    let check = incident.trigger.check().and_then(|check| ledger.documents().check(check));
     let is_for_group = incident.ladder().is_some()
-        || check.is_some_and(|check| matches!(check.probe, ProbeSpec::Aggregate { .. }));
+        || check.is_some_and(|check| matches!(check.probe, Probe::Aggregate { .. }));
     let has_own = incident.plan.as_ref().is_some_and(|plan| {
         plan.bounds.min_healthy_percent.is_some() && plan.bounds != Bounds::DEFAULT
     });
@@ -330,7 +330,7 @@ fn within_zone(
 /// The peers that a runbook is for: its own selector and that of its check both match.
 fn peers_in_scope(ledger: &Ledger, plan: &Runbook) -> BTreeSet<PeerId> {
     let everyone = Selector::default();
-    let check = plan.on.check().and_then(|check| ledger.documents().check_spec(check));
+    let check = plan.on.check().and_then(|check| ledger.documents().check(check));
     let signal = check.map_or(&everyone, |check| &check.selector);
     ledger
         .roster()

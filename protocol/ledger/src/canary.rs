@@ -5,11 +5,11 @@
 
 use crate::{
     Ledger,
-    documents::{DocumentStore, specs::Draft},
+    documents::{DocumentStore, texts::Draft},
 };
 use protocol_documents::{
+    Check, Document, Probe,
     bundle::{Bundle, Canary},
-    spec::{CheckSpec, ProbeSpec, Spec},
     validate::parse_bundle,
 };
 use protocol_types::{
@@ -37,8 +37,8 @@ impl Ledger {
     }
 
     /// A check as this host runs it.
-    pub fn check_spec_for(&self, peer: PeerId, name: &Name) -> Option<&CheckSpec> {
-        let check = self.documents_for(peer).check_spec(name)?;
+    pub fn check_for(&self, peer: PeerId, name: &Name) -> Option<&Check> {
+        let check = self.documents_for(peer).check(name)?;
         Some(self.roster.current_or_former(peer).map_or(check, |host| check.for_host(&host.labels)))
     }
 
@@ -62,10 +62,13 @@ pub(crate) fn stable_documents(ledger: &Ledger) -> &DocumentStore {
 }
 
 /// The stable documents have no revisions of their own. Call this after they were loaded.
-pub(crate) fn read_stable_specs(ledger: &mut Ledger) {
+pub(crate) fn read_stable_texts(ledger: &mut Ledger) {
     if let Some(stable) = &mut ledger.stable {
-        stable.specs =
-            ledger.documents.read_specs(&stable.documents, ledger.documents.stable_revision());
+        let fingerprints = std::mem::take(&mut stable.fingerprints);
+        stable.set(
+            ledger.documents.read_texts(&fingerprints, ledger.documents.stable_revision()),
+            fingerprints,
+        );
     }
 }
 
@@ -74,9 +77,8 @@ pub(crate) fn follow_canary(ledger: &mut Ledger, bundle: &Bundle) {
     if bundle.canary.is_none() {
         ledger.stable = None;
     } else if ledger.stable.is_none() {
-        let (documents, specs) =
-            (ledger.documents.documents.clone(), ledger.documents.specs.clone());
-        ledger.stable.insert(DocumentStore::default()).set_with(documents, specs);
+        let DocumentStore { documents, fingerprints, .. } = &ledger.documents;
+        ledger.stable.insert(DocumentStore::default()).set(documents.clone(), fingerprints.clone());
     }
 }
 
@@ -87,9 +89,11 @@ pub(crate) fn check_canary(ledger: &Ledger, bundle: &Bundle, after: &Draft) -> R
     let (stable, number) = (stable_documents(ledger), ledger.documents.stable_revision());
     if let Some(running) = ledger.documents.canary() {
         let named = parse_bundle(bundle).unwrap_or_default();
-        for change in
-            ledger.documents.changes(stable, ledger.documents.documents(), ledger.documents.specs())
-        {
+        for change in ledger.documents.changes(
+            stable,
+            ledger.documents.documents(),
+            &ledger.documents.fingerprints,
+        ) {
             if !named.iter().any(|one| one.document.key() == change.key) {
                 return invalid(format!(
                     "{} is still {running}: apply its file without --canary, or run `hearten document rollback {number}`",
@@ -106,8 +110,8 @@ pub(crate) fn check_canary(ledger: &Ledger, bundle: &Bundle, after: &Draft) -> R
     if let Some(name) = canary.hosts.iter().find(|name| !exists(name)) {
         return Err(Refusal::UnknownPeer { peer: name.to_string() });
     }
-    for change in ledger.documents.changes(stable, &after.documents, &after.specs) {
-        if let Some(why) = obstacle(stable, &change.key, after.specs.get(&change.key)) {
+    for change in ledger.documents.changes(stable, &after.documents, &after.fingerprints) {
+        if let Some(why) = obstacle(stable, &change.key, after.documents.get(&change.key)) {
             let key = change.key;
             return invalid(format!(
                 "{key} can't start on a few hosts, because {why}: apply it without --canary"
@@ -118,22 +122,26 @@ pub(crate) fn check_canary(ledger: &Ledger, bundle: &Bundle, after: &Draft) -> R
 }
 
 /// Why all hosts need the same version of a document.
-fn obstacle(stable: &DocumentStore, key: &DocumentKey, new: Option<&Spec>) -> Option<&'static str> {
+fn obstacle(
+    stable: &DocumentStore,
+    key: &DocumentKey,
+    new: Option<&Document>,
+) -> Option<&'static str> {
     match new {
         None => Some("it is removed"),
-        Some(Spec::Check(_)) if affects_groups(stable, &key.name) => {
+        Some(Document::Check(_)) if affects_groups(stable, &key.name) => {
             Some("a ladder or a group check uses its results")
         }
-        Some(Spec::Check(new)) => {
-            stable.check_spec(&key.name).into_iter().chain([new]).find_map(|check| {
-                if check.is_judged_by_leader() || matches!(check.probe, ProbeSpec::Alert(_)) {
+        Some(Document::Check(new)) => {
+            stable.check(&key.name).into_iter().chain([new]).find_map(|check| {
+                if check.is_judged_by_leader() || matches!(check.probe, Probe::Alert(_)) {
                     Some("it is about alerts, jobs or a group")
                 } else {
                     (check.selector != new.selector).then_some("its `where` changes")
                 }
             })
         }
-        Some(Spec::Runbook(_)) => {
+        Some(Document::Runbook(_)) => {
             let mut levels = stable.ladders().flat_map(|ladder| &ladder.levels);
             levels.any(|level| level.runbook == key.name).then_some("a ladder runs it")
         }
@@ -142,8 +150,8 @@ fn obstacle(stable: &DocumentStore, key: &DocumentKey, new: Option<&Spec>) -> Op
 }
 
 fn affects_groups(documents: &DocumentStore, check: &Name) -> bool {
-    documents.ladder_specs().any(|ladder| ladder.level_of(check).is_some())
-        || documents.check_specs().any(
-            |other| matches!(&other.probe, ProbeSpec::Aggregate(group) if group.check == *check),
-        )
+    documents.ladders().any(|ladder| ladder.level_of(check).is_some())
+        || documents
+            .checks()
+            .any(|other| matches!(&other.probe, Probe::Aggregate(group) if group.check == *check))
 }

@@ -1,7 +1,7 @@
 //! Finds the hosts and open incidents that a change of documents affects.
 
 use crate::{Ledger, incident::Incident};
-use protocol_documents::{Action, Document, Runbook, Step, spec::Spec};
+use protocol_documents::{Action, Document, Runbook, Step};
 use protocol_types::{
     document_key::{DocumentKey, DocumentKind},
     id::{IncidentId, Labels, PeerId},
@@ -27,7 +27,7 @@ pub fn touched(
     let before = ledger.documents().documents();
     let mut touched = ChangeImpact::default();
     for documents in [before, after] {
-        let Some(document) = &documents.get(key).map(Document::to_spec) else { continue };
+        let Some(document) = documents.get(key) else { continue };
         // A runbook also follows the `where` of its check.
         let names =
             ledger.name_labels(document.selects_by_name() || key.kind == DocumentKind::Runbook);
@@ -45,25 +45,25 @@ pub fn touched(
 }
 
 fn is_for(
-    document: &Spec,
+    document: &Document,
     documents: &BTreeMap<DocumentKey, Document>,
     member: &Member,
     labels: &Labels,
 ) -> bool {
     match document {
-        Spec::Host(host) => host.name == member.info().name,
-        Spec::Check(check) => check.selector.fits(labels),
-        Spec::Runbook(runbook) => {
+        Document::Host(host) => host.name == member.info().name,
+        Document::Check(check) => check.selector.fits(labels),
+        Document::Runbook(runbook) => {
             runbook.selector.fits(labels) && signal_is_for(runbook, documents, labels)
         }
-        Spec::Ladder(ladder) => ladder.selector.fits(labels),
-        Spec::Maintenance(window) => window.selector.fits(labels),
-        Spec::Limits(_) | Spec::Mesh(_) => true,
-        Spec::Notifier(_)
-        | Spec::Stream(_)
-        | Spec::AgentlessHost(_)
-        | Spec::Secret(_)
-        | Spec::Remove(_) => false,
+        Document::Ladder(ladder) => ladder.selector.fits(labels),
+        Document::Maintenance(window) => window.selector.fits(labels),
+        Document::Limits(_) | Document::Mesh(_) => true,
+        Document::Notifier(_)
+        | Document::Stream(_)
+        | Document::AgentlessHost(_)
+        | Document::Secret(_)
+        | Document::Remove(_) => false,
     }
 }
 
@@ -78,29 +78,29 @@ fn signal_is_for(
     matches!(documents.get(&key), Some(Document::Check(check)) if check.selector.fits(labels))
 }
 
-fn concerns(document: &Spec, key: &DocumentKey, incident: &Incident) -> bool {
+fn concerns(document: &Document, key: &DocumentKey, incident: &Incident) -> bool {
     let plan = incident.plan.as_ref();
     match document {
-        Spec::Check(_) => {
+        Document::Check(_) => {
             incident.trigger.checks(incident.peer).any(|(_, check)| check.base() == key.name)
         }
-        Spec::Runbook(_) => plan.is_some_and(|plan| {
+        Document::Runbook(_) => plan.is_some_and(|plan| {
             let of_level =
                 |step: &Step| step.level.as_ref().is_some_and(|level| level.runbook == key.name);
             plan.name == key.name || plan.steps.iter().any(of_level)
         }),
-        Spec::Ladder(_) => plan.is_some_and(|plan| plan.name == key.name),
-        Spec::Notifier(_) => plan.is_some_and(|plan| {
+        Document::Ladder(_) => plan.is_some_and(|plan| plan.name == key.name),
+        Document::Notifier(_) => plan.is_some_and(|plan| {
             plan.steps.iter().any(
                 |step| matches!(&step.action, Action::Notify(notifier) if *notifier == key.name),
             )
         }),
-        Spec::Limits(_) | Spec::Maintenance(_) => true,
-        Spec::Mesh(_)
-        | Spec::Stream(_)
-        | Spec::AgentlessHost(_)
-        | Spec::Secret(_)
-        | Spec::Host(_)
-        | Spec::Remove(_) => false,
+        Document::Limits(_) | Document::Maintenance(_) => true,
+        Document::Mesh(_)
+        | Document::Stream(_)
+        | Document::AgentlessHost(_)
+        | Document::Secret(_)
+        | Document::Host(_)
+        | Document::Remove(_) => false,
     }
 }

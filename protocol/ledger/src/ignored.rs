@@ -1,7 +1,7 @@
 //! The services that a host leaves alone. They are labels, so they reach each member and each slice with its own host.
 
 use crate::Ledger;
-use protocol_documents::spec::CheckSpec;
+use protocol_documents::Check;
 use protocol_types::feature::Feature;
 use protocol_types::id::{Labels, Name};
 
@@ -18,13 +18,13 @@ pub fn ignored_in(labels: &Labels) -> impl Iterator<Item = (&String, &String)> {
 impl Ledger {
     /// Whether a host with these labels leaves out the check, or the item, with this `name`. A check goes with one that
     /// it depends on, because that would no longer hold its runbook back.
-    pub fn ignores(&self, labels: &Labels, name: &Name, check: &CheckSpec) -> bool {
-        let mut parents = check.depends_on.iter().filter_map(|it| self.documents().check_spec(it));
+    pub fn ignores(&self, labels: &Labels, name: &Name, check: &Check) -> bool {
+        let mut parents = check.depends_on.iter().filter_map(|it| self.documents().check(it));
         self.names_ignored(labels, name, check)
             || parents.any(|it| self.names_ignored(labels, &it.name, it))
     }
 
-    fn names_ignored(&self, labels: &Labels, name: &Name, check: &CheckSpec) -> bool {
+    fn names_ignored(&self, labels: &Labels, name: &Name, check: &Check) -> bool {
         self.has(Feature::DailyUse)
             && !name.is_remote()
             && !check.is_judged_by_leader()

@@ -275,7 +275,7 @@ impl Ledger {
         &self.incidents
     }
 
-    pub fn settings(&self) -> MeshSettings {
+    pub fn settings(&self) -> &MeshSettings {
         self.documents.settings()
     }
 

@@ -13,10 +13,8 @@ use crate::{
     repair_results::RECURRING_AT,
     repair_rules,
 };
-use protocol_documents::{
-    Bounds, By, Mode, Rollout, Runbook, Step,
-    spec::{OnSpec, Spec},
-};
+use protocol_documents::{Bounds, By, Document, Mode, On, Rollout, Runbook, Step};
+use protocol_formats::documents::marked_repeat;
 use protocol_records::{Position, Trigger, budget::Journal, local_start::LocalStart};
 use protocol_types::feature::Feature;
 use protocol_types::{
@@ -51,7 +49,7 @@ impl Ledger {
         let mut of_others = runbook.steps.iter().filter(|step| step.by != By::Affected);
         let acts = of_others.any(|step| step.tells().is_none() && !is_harmless(step));
         let is_about_loss =
-            matches!(runbook.on.spec(), OnSpec::Peer(silence) if *silence != Silence::AgentDown);
+            matches!(&runbook.on, On::Peer(silence) if *silence != Silence::AgentDown);
         acts && is_about_loss && runbook.mode != Mode::Shadow
     }
 
@@ -60,17 +58,17 @@ impl Ledger {
         let documents = self.documents_for(peer);
         let format = self.roster.member(peer)?.info().run.format;
         let is_remote = |runbook: &Runbook| {
-            let check = runbook.on.check().and_then(|name| documents.check_spec(name));
+            let check = runbook.on.check().and_then(|name| documents.check(name));
             check.is_some_and(|check| check.from.is_some() || check.is_judged_by_leader())
                 && runbook
                     .steps
                     .iter()
                     .any(|step| step.by != By::Affected && step.tells().is_none())
         };
-        let mut all = documents.specs().iter();
+        let mut all = documents.documents().iter();
         let found = all.find(|(_, spec)| {
-            matches!(spec, Spec::Ladder(_))
-                || matches!(spec, Spec::Runbook(runbook)
+            matches!(spec, Document::Ladder(_))
+                || matches!(spec, Document::Runbook(runbook)
                     if is_remote(runbook) || (Self::may_take_over_in(runbook, format) && runbook.selector.fits(labels)))
         });
         found.map(|(key, _)| key.to_string())
@@ -153,7 +151,7 @@ impl Ledger {
             .on_peer(
                 at,
                 &(runbook, step.name.clone(), incident.peer),
-                plan.repeat.within,
+                marked_repeat(plan).within,
                 incident.id,
             )
             .count()

@@ -153,7 +153,7 @@ impl Roster {
         let not_allowed = |why| Refusal::NotAllowed { by: context.by, why };
         record_limits::check_host(info).map_err(|error| not_allowed(error.to_string()))?;
         let old_name = self.member(info.id).map(|member| &member.info().name);
-        let is_described = |name: &Name| documents.host_spec(name).is_some();
+        let is_described = |name: &Name| documents.host(name).is_some();
         if old_name != Some(&info.name)
             && !is_renamed_by_admin
             && (is_described(&info.name) || old_name.is_some_and(is_described))
@@ -260,7 +260,7 @@ impl Roster {
     pub(super) fn receive(&mut self, documents: &DocumentStore, revision: u64, at: Timestamp) {
         let gone = |member: &Member| {
             documents
-                .agentless_host_specs()
+                .agentless_hosts()
                 .all(|agentless_host| agentless_host.name != member.info().name)
         };
         self.0.change_all(|member| {
@@ -270,7 +270,7 @@ impl Roster {
                 member.since = at;
             }
         });
-        for agentless_host in documents.agentless_host_specs() {
+        for agentless_host in documents.agentless_hosts() {
             let known = self
                 .agentless_hosts()
                 .find(|(_, member)| member.info().name == agentless_host.name);

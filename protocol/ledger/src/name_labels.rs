@@ -5,10 +5,10 @@
 
 use crate::{Ledger, members::Roster};
 use protocol_documents::{
+    Channel, Document,
     bundle::Bundle,
     problem::Problem,
     selector::{Condition, HOST_LABEL, NAME_HIDDEN_LABEL, mark_of},
-    spec::{ChannelSpec, Spec},
     validate::parse_bundle,
 };
 use protocol_types::feature::Feature;
@@ -65,12 +65,12 @@ fn conditions(ledger: &Ledger) -> BTreeMap<String, Condition> {
     // During a canary, most hosts still use the stable documents.
     let stores =
         Some(&ledger.documents).filter(|it| it.selects_by_name).into_iter().chain(&ledger.stable);
-    stores.flat_map(|it| it.specs.values()).flat_map(conditions_in).collect()
+    stores.flat_map(|it| it.documents.values()).flat_map(conditions_in).collect()
 }
 
-fn conditions_in(spec: &Spec) -> BTreeMap<String, Condition> {
-    let selectors = match spec.as_notifier().map(|it| it.channel.spec()) {
-        Some(ChannelSpec::Route(routes)) => Vec::from_iter(routes.iter().map(|it| &it.selector)),
+fn conditions_in(spec: &Document) -> BTreeMap<String, Condition> {
+    let selectors = match spec.as_notifier().map(|it| &it.channel) {
+        Some(Channel::Route(routes)) => Vec::from_iter(routes.iter().map(|it| &it.selector)),
         _ => spec.host_selectors().into_iter().map(|(_, it)| it).collect(),
     };
     let conditions = selectors.into_iter().filter_map(|it| it.0.get(HOST_LABEL));
@@ -89,14 +89,14 @@ fn has_old_meaning(names: &NameLabels, mark: &str, condition: &Condition) -> boo
 
 /// Whether this document has the condition, or has had it in a revision to which an operator can roll back.
 fn was_stored(ledger: &Ledger, key: &DocumentKey, mark: &str) -> bool {
-    let has_it = |spec: &Spec| conditions_in(spec).contains_key(mark);
+    let has_it = |spec: &Document| conditions_in(spec).contains_key(mark);
     let stores = [&ledger.documents].into_iter().chain(&ledger.stable);
     let revisions = ledger.documents.revisions.iter();
-    stores.filter_map(|it| it.specs.get(key)).any(has_it)
+    stores.filter_map(|it| it.documents.get(key)).any(has_it)
         || revisions
             .filter(|it| it.changes.iter().any(|change| change.key == *key))
             .flat_map(|it| parse_bundle(&it.bundle.bundle).into_iter().flatten())
-            .any(|it| it.document.key() == *key && has_it(it.spec()))
+            .any(|it| it.document.key() == *key && has_it(&it.document))
 }
 
 /// The same condition with another mark.
@@ -178,7 +178,7 @@ impl Ledger {
         let names = self.name_labels(true);
         for one in parse_bundle(bundle).into_iter().flatten() {
             let key = one.document.key();
-            for (mark, condition) in conditions_in(one.spec()) {
+            for (mark, condition) in conditions_in(&one.document) {
                 if has_old_meaning(&names, &mark, &condition) && !was_stored(self, &key, &mark) {
                     problems.push(Problem {
                         file: one.file.to_string(),

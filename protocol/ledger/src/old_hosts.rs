@@ -3,7 +3,7 @@
 //! Its reports lack the facts that make a restart safe. So it only notifies people, and starts services that don't run.
 
 use crate::{Ledger, incident::Incident};
-use protocol_documents::{By, Runbook, spec::ProbeSpec};
+use protocol_documents::{By, Probe, Runbook};
 use protocol_records::Trigger;
 use protocol_types::{outcome::Part, peer_info::PeerInfo, refusal::Refusal, verdict::Verdict};
 
@@ -53,13 +53,9 @@ impl Ledger {
         let Trigger::Check { check, verdict: Verdict::Fail, .. } = &incident.trigger else {
             return false;
         };
-        let is_about_running =
-            self.check_spec_for(incident.peer, &check.base()).is_some_and(|it| {
-                matches!(
-                    it.probe,
-                    ProbeSpec::Unit(_) | ProbeSpec::Process(_) | ProbeSpec::Container(_)
-                )
-            });
+        let is_about_running = self.check_for(incident.peer, &check.base()).is_some_and(|it| {
+            matches!(it.probe, Probe::Unit(_) | Probe::Process(_) | Probe::Container(_))
+        });
         let is_own_command = incident.step(0).is_some_and(|step| {
             step.by == By::Affected && !step.is_built_in_repair() && !step.reboot
         });

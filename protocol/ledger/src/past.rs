@@ -5,6 +5,7 @@ use crate::{
     incident::{Attempt, Fact, Incident, Reboot, Subject},
 };
 use protocol_documents::Step;
+use protocol_formats::documents::Action;
 use protocol_records::{DeliveryStatus, Trigger};
 use protocol_types::{
     codec,
@@ -115,7 +116,7 @@ pub struct Handling {
 /// A hash of the action of a step. A step with another name is the same one; a step with another command is not.
 pub fn fingerprint(step: &Step) -> String {
     let hash =
-        Sha256::digest(codec::encode(&(&step.action, step.by, &step.privileges, step.reboot)));
+        Sha256::digest(codec::encode(&(Action::of(step), step.by, &step.privileges, step.reboot)));
     hash[..8].iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
@@ -228,8 +229,7 @@ impl PastIncident {
 
 fn human_actions(ledger: &Ledger, incident: &Incident) -> Vec<(Timestamp, HumanAction)> {
     // A rehearsal takes these from the documents, which a change may remove.
-    let is_document =
-        |name: &Name| ledger.documents().maintenance_specs().any(|it| it.name == *name);
+    let is_document = |name: &Name| ledger.documents().maintenances().any(|it| it.name == *name);
     let action = |(place, line): (usize, &crate::incident::TimelineEntry)| {
         let mut later = incident.timeline.iter().skip(place + 1);
         let goes_on = later.find(|it| matches!(it.fact, Fact::Assigned(_) | Fact::Held(_)));

@@ -13,7 +13,8 @@ use crate::{
     shared_check::spec_of_others,
     step_facts,
 };
-use protocol_documents::{Effect, Mode};
+use protocol_documents::{Effect, Mode, Repeat};
+use protocol_formats::documents::marked_repeat;
 use protocol_records::Trigger;
 use protocol_types::{
     id::{Labels, PeerId},
@@ -186,7 +187,7 @@ fn needed(_ledger: &Ledger, incident: &Incident, at: Timestamp) -> Result<(), Re
             let acted = incident.attempts.iter().rev().find_map(|attempt| attempt.ended_at);
             let idle = acted.map_or(Duration::ZERO, |acted| at.since(acted));
             let settle = incident.attempts.last().and_then(|last| incident.step(last.step));
-            let settle = settle.map_or(Duration::ZERO, |last| last.settle);
+            let settle = settle.and_then(|last| last.settle).unwrap_or_default();
             if step.approve.is_none() && idle > NEEDED_FOR.saturating_add(settle) {
                 return refused("it succeeded too long ago to be relied on");
             }
@@ -206,17 +207,15 @@ pub(crate) fn active_maintenance(
         covers.then(|| (name.clone(), window.until, window.reason.clone()))
     });
     let (name, until, reason) = started.or_else(|| {
-        ledger
-            .documents()
-            .maintenance_specs()
-            .filter(|window| window.selector.fits(labels))
-            .find_map(|window| {
+        ledger.documents().maintenances().filter(|window| window.selector.fits(labels)).find_map(
+            |window| {
                 Some((
                     window.name.clone(),
                     window.schedule.covers_in(ledger.format(), at)?,
                     window.reason.clone(),
                 ))
-            })
+            },
+        )
     })?;
     Some(Refusal::Maintenance { name, until, reason })
 }
@@ -279,7 +278,7 @@ fn in_turn(ledger: &Ledger, incident: &Incident, at: Timestamp) -> Result<(), Re
         return Ok(());
     };
     if let (Trigger::Silent { since, .. }, Some(known)) =
-        (&incident.trigger, ledger.documents().ladder_spec(ladder))
+        (&incident.trigger, ledger.documents().ladder(ladder))
     {
         let until = since.plus(known.quiesce);
         if at < until {
@@ -368,11 +367,10 @@ fn repeated(ledger: &Ledger, incident: &Incident, at: Timestamp) -> Result<(), R
     }
     let Some(runbook) = incident.runbook_and_item() else { return Ok(()) };
     let key = (runbook, step.name.clone(), incident.peer);
-    let within = plan.repeat.within;
+    let Repeat { within, times } = marked_repeat(plan);
     let all: Vec<_> = ledger.memory().on_peer(at, &key, within, incident.id).collect();
     let useless = all.last().filter(|last| !last.helped);
-    let is_often =
-        plan.limits_helpful_steps(ledger.format()) && number(all.len()) >= plan.repeat.times;
+    let is_often = ledger.limits_helpful_steps(plan) && number(all.len()) >= times;
     let often = all.first().filter(|_| is_often);
     match useless.or(often.copied().as_ref()) {
         Some(tried) => Err(Refusal::Repeated {

@@ -10,6 +10,7 @@ use protocol_documents::{
     valid_documents::{SignedList, ValidDocuments},
     validate::parse_bundle,
 };
+use protocol_formats::documents::Fingerprint;
 use protocol_types::document_key::DocumentKey;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -81,7 +82,7 @@ impl DocumentStore {
             let mut valid = self.valid_at(self.revision());
             // Both came with the same format.
             let index =
-                self.compares_specs.then(|| Index::for_bundle(&valid, &draft.changes, &bundle));
+                self.compares_documents.then(|| Index::for_bundle(&valid, &draft.changes, &bundle));
             bundle.sources.extend(index.flatten().map(Index::to_source));
             valid.change(bundle.revision, &draft.changes, bundle.files_hash());
             bundle.valid = valid.hash();
@@ -110,8 +111,9 @@ impl DocumentStore {
     /// if the revision does not exist.
     pub fn rollback(&self, revision: u64) -> Option<(Source, Vec<Change>)> {
         let wanted = self.written_at(revision)?;
-        let after = wanted.iter().map(|(key, one)| (key.clone(), one.document.clone())).collect();
-        let changes = self.changes(self, &after, &self.read_specs(&after, revision));
+        let stored = |one: &Written| Fingerprint::of(&one.document, &one.spelling);
+        let after = wanted.iter().map(|(key, one)| (key.clone(), stored(one))).collect();
+        let changes = self.changes(self, &self.read_texts(&after, revision), &after);
         let mut text = format!("# Restores the documents of revision {revision}.\n");
         for change in &changes {
             text.push('\n');

@@ -57,7 +57,7 @@ impl RollbackProof {
             if let Document::Remove(key) = &one.document {
                 origins.values().all(|keys| !keys.contains(key))
             } else {
-                then.get(&one.document.key()).is_some_and(|old| old.spec() == one.spec())
+                then.get(&one.document.key()).is_some_and(|old| old.document == one.document)
             }
         };
         list.revision.as_ref().map_or(0, |one| one.number) == to

@@ -49,9 +49,9 @@ pub(crate) fn update_rollouts(ledger: &mut Ledger, at: Timestamp) {
     let waiting = ledger.open_incidents().filter(|one| one.attempts.is_empty() && !has_ended(one));
     let changes = waiting.filter_map(|one| {
         let (name, labels) = (rollout_of(one)?, &ledger.roster.member(one.peer)?.labels);
-        let plan = ledger.documents_for(one.peer).runbook_for(&one.trigger, labels)?;
-        (plan.name == *name && plan.rollout == Rollout::Canary && one.plan.as_ref() != Some(plan))
-            .then(|| (one.id, plan.clone(), ledger.revision_for(one.peer)))
+        let plan = ledger.documents_for(one.peer).runbook_for(&one.trigger, labels)?.to_plan();
+        (plan.name == *name && plan.rollout == Rollout::Canary && one.plan.as_ref() != Some(&plan))
+            .then(|| (one.id, plan, ledger.revision_for(one.peer)))
     });
     for (id, plan, revision) in changes.collect::<Vec<_>>() {
         let Some(incident) = ledger.incidents.all.get_mut(&id) else { continue };

@@ -5,23 +5,23 @@
 //! hold, because the service may be off on purpose.
 
 use crate::{Ledger, documents::DocumentStore, incident::Incident};
-use protocol_documents::spec::{CheckSpec, ProbeSpec};
+use protocol_documents::{Check, Probe};
 use protocol_records::Trigger;
 use protocol_types::{id::PeerId, refusal::Refusal, time::Timestamp};
 
 impl DocumentStore {
     /// When the service hours of a check begin, if `at` is outside of them. An aggregate also
     /// follows the hours of the check that it counts.
-    pub fn reopens_at(&self, check: &CheckSpec, at: Timestamp) -> Option<Timestamp> {
-        let own = |check: &CheckSpec| check.service_hours.as_ref()?.closed_until(at);
-        let ProbeSpec::Aggregate(aggregate) = &check.probe else { return own(check) };
-        own(check).max(self.check_spec(&aggregate.check).and_then(own))
+    pub fn reopens_at(&self, check: &Check, at: Timestamp) -> Option<Timestamp> {
+        let own = |check: &Check| check.service_hours.as_ref()?.closed_until(at);
+        let Probe::Aggregate(aggregate) = &check.probe else { return own(check) };
+        own(check).max(self.check(&aggregate.check).and_then(own))
     }
 }
 
 impl Ledger {
     /// Whether a check is suspended on a host. `host` is `None` for an aggregate.
-    pub fn suspends(&self, check: &CheckSpec, host: Option<PeerId>, at: Timestamp) -> bool {
+    pub fn suspends(&self, check: &Check, host: Option<PeerId>, at: Timestamp) -> bool {
         let mut open = self.open_incidents().flat_map(|one| one.trigger.checks(one.peer));
         self.documents().reopens_at(check, at).is_some()
             && !open.any(|(peer, name)| {
@@ -43,7 +43,7 @@ pub(super) fn in_service_hours(
     }
     let closed = incident.trigger.checks(incident.peer).map(|(peer, name)| {
         let documents = ledger.documents_for(peer);
-        Some((documents.reopens_at(documents.check_spec(name)?, at)?, name))
+        Some((documents.reopens_at(documents.check(name)?, at)?, name))
     });
     // `None` sorts first, so one check within its hours is enough.
     match closed.min().flatten() {

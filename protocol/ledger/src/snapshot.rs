@@ -111,7 +111,7 @@ impl<'de> Visitor<'de> for LedgerVisitor {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut fields: A) -> Result<Ledger, A::Error> {
         let mut ledger = read(&mut fields)?.uncovered().map_err(Error::custom)?;
-        canary::read_stable_specs(&mut ledger);
+        canary::read_stable_texts(&mut ledger);
         formats::follow_settings(&mut ledger);
         Ok(ledger)
     }

@@ -1,7 +1,7 @@
 //! What a step knows about its target, and whether that is enough.
 
 use crate::{Ledger, incident::Incident};
-use protocol_documents::{Action, By, HostFacts, Step, command::Command, spec::ActionSpec};
+use protocol_documents::{Action, By, HostFacts, Step, command::Command};
 use protocol_records::Trigger;
 use protocol_types::{id::PeerId, job::is_host, refusal::Refusal};
 
@@ -60,15 +60,15 @@ fn stands_in_for<'a>(ledger: &Ledger, incident: &'a Incident) -> Option<&'a Stri
 /// # Errors
 /// [`Refusal::Parameter`] with the fact that is missing.
 pub fn check_step(step: &Step, facts: &HostFacts<'_>) -> Result<(), Refusal> {
-    match step.action.spec() {
-        ActionSpec::Fence(fence) => drop(fence.resolve(facts)?),
-        ActionSpec::Wake(wake) => drop(wake.resolve(facts)?),
-        ActionSpec::Ssh(_) => facts.check_address()?,
-        ActionSpec::Run(_)
-        | ActionSpec::Http(_)
-        | ActionSpec::Notify(_)
-        | ActionSpec::RestartContainer(_)
-        | ActionSpec::Heal => {}
+    match &step.action {
+        Action::Fence(fence) => drop(fence.resolve(facts)?),
+        Action::Wake(wake) => drop(wake.resolve(facts)?),
+        Action::Ssh(_) => facts.check_address()?,
+        Action::Run(_)
+        | Action::Http(_)
+        | Action::Notify(_)
+        | Action::RestartContainer(_)
+        | Action::Heal => {}
     }
     if step.by == By::Affected {
         // The host knows all its labels. A script can find out whether one is missing.

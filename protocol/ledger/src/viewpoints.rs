@@ -1,12 +1,12 @@
 //! Chooses the hosts that run a check with `from`.
 
 use crate::Ledger;
-use protocol_documents::spec::CheckSpec;
+use protocol_documents::Check;
 use protocol_types::{id::PeerId, rendezvous_hash};
 use std::collections::BTreeMap;
 
 /// One from each zone first, and the checked host last. A slice knows them only if its host is among them.
-pub fn hosts_for(ledger: &Ledger, check: &CheckSpec) -> Vec<PeerId> {
+pub fn hosts_for(ledger: &Ledger, check: &Check) -> Vec<PeerId> {
     if let Some(outline) = &ledger.outline {
         return outline.viewpoints.get(&check.name).cloned().unwrap_or_default();
     }

@@ -156,7 +156,7 @@ impl AgentContext {
             };
         }
         let facts = self.ledger.facts(peer, false)?;
-        if facts.document.is_some_and(|document| !self.is_authorised(document)) {
+        if facts.document.is_some_and(|document| !self.is_signed_host(document)) {
             return Err(Refusal::NotSigned { valid: 0, needed: self.trust.thresholds.documents });
         }
         Ok(facts)

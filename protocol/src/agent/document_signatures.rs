@@ -7,17 +7,21 @@
 use crate::{
     agent::{Agent, context::AgentContext, signed_documents::SignedDocuments},
     document::{
-        Document, Notifier, Step,
+        Check, Document, MeshSettings, Notifier, Step,
         host_index::Index,
-        parse::{parse, part::Parsed},
+        parse::{
+            parse,
+            part::{Parsed, Spelling},
+        },
         signatures::Endorsed,
-        spec::{CheckSpec, ClientSpec, NotifierSpec, SettingsSpec, Spec, StepSpec},
+        spec::ClientSpec,
     },
+    formats::documents::Fingerprint,
     ledger::{Ledger, documents::Revision, incident::Incident},
     record::trust_document::TrustChain,
     types::{
-        document_key::{DocumentKey, DocumentKind},
-        id::PeerId,
+        document_key::DocumentKind,
+        id::{Name, PeerId},
         operators::Trust,
         refusal::Refusal,
     },
@@ -46,12 +50,10 @@ impl Agent {
 }
 
 impl AgentContext {
-    /// The signed keys of the notifier in an [`Output::Notify`](super::Output::Notify).
-    pub fn notifier_spec(&self, stored: &Notifier) -> NotifierSpec {
-        let key = DocumentKey { kind: DocumentKind::Notifier, name: stored.name.clone() };
-        let signed = self.signed_spec(self.ledger.revision_for(self.info.id), &key);
-        let signed = signed.and_then(Spec::as_notifier).filter(|spec| spec.notifier == *stored);
-        signed.cloned().unwrap_or_else(|| stored.to_spec())
+    /// The notifier of an [`Output::Notify`](super::Output::Notify). Its proxy and certificates only count if they are signed.
+    pub fn with_signed_client(&self, notifier: &Notifier) -> Notifier {
+        let client = self.is_signed_notifier(notifier).then(|| notifier.client.clone());
+        Notifier { client: client.unwrap_or_default(), ..notifier.clone() }
     }
 
     /// The signed proxy and certificates for an [`Output::CheckIn`](super::Output::CheckIn).
@@ -59,9 +61,9 @@ impl AgentContext {
         self.signed_settings().map(|mesh| mesh.check_in_client.clone()).unwrap_or_default()
     }
 
-    pub(crate) fn signed_settings(&self) -> Option<&SettingsSpec> {
+    pub(crate) fn signed_settings(&self) -> Option<&MeshSettings> {
         let signed = self.authorised.get(&self.ledger.revision_for(self.info.id))?;
-        signed.specs.values().find_map(Spec::as_mesh)
+        signed.0.get(&Document::only_one(DocumentKind::Mesh))?.as_mesh()
     }
 
     /// Verifies the newest revision, and those of open incidents. It uses the operator keys that this
@@ -119,37 +121,45 @@ impl AgentContext {
         if found < known { Err(Refusal::OldDocuments { found, known }) } else { Ok(()) }
     }
 
-    /// Whether exactly this document is valid now. This host has verified that enough operators
-    /// signed it, and that they did not remove or replace it later.
-    pub(crate) fn is_authorised(&self, document: &Document) -> bool {
-        self.is_authorised_for(self.info.id, document)
+    /// Whether exactly this notifier is valid now. This host has verified that enough operators signed it, and that
+    /// they did not remove or replace it later.
+    pub(crate) fn is_signed_notifier(&self, notifier: &Notifier) -> bool {
+        let signed = self.signed_document(self.info.id, DocumentKind::Notifier, &notifier.name);
+        signed.and_then(Document::as_notifier) == Some(notifier)
     }
 
-    /// Like [`Self::is_authorised`], for a host that may have another revision because of a canary.
-    pub(crate) fn is_authorised_for(&self, host: PeerId, document: &Document) -> bool {
-        let current = self.authorised.get(&self.ledger.revision_for(host));
-        current.is_some_and(|signed| signed.documents.contains(document))
-    }
-
-    /// Like [`Self::is_authorised`], with the keys that the stored form lacks.
-    pub(crate) fn is_signed_check(&self, check: &CheckSpec) -> bool {
-        let key = DocumentKey { kind: DocumentKind::Check, name: check.name.clone() };
-        self.signed_spec(self.ledger.revision_for(self.info.id), &key).and_then(Spec::as_check)
+    /// Likewise for a check of a host, which may have another revision because of a canary.
+    pub(crate) fn is_signed_check(&self, host: PeerId, check: &Check) -> bool {
+        self.signed_document(host, DocumentKind::Check, &check.name).and_then(Document::as_check)
             == Some(check)
     }
 
-    pub(super) fn signed_spec(&self, revision: u64, key: &DocumentKey) -> Option<&Spec> {
-        self.authorised.get(&revision)?.specs.get(key)
+    /// Likewise for the labels and the address of a host. A slice has only the fingerprint of its document.
+    pub(crate) fn is_signed_host(&self, document: &Document) -> bool {
+        let (key, stored) = (document.key(), |it| Fingerprint::of(it, &Spelling::default()));
+        self.signed_document(self.info.id, key.kind, &key.name).map(stored)
+            == Some(stored(document))
     }
 
-    /// The keys of a step, as they were signed when its incident was opened. The plan has only those of format 6.
-    pub(crate) fn step_spec(&self, incident: &Incident, step: &Step) -> StepSpec {
+    pub(super) fn signed_document(
+        &self,
+        host: PeerId,
+        kind: DocumentKind,
+        name: &Name,
+    ) -> Option<&Document> {
+        self.authorised.get(&self.ledger.revision_for(host))?.get(kind, name)
+    }
+
+    /// The proxy and the certificates of a step, as they were signed when its incident was opened.
+    pub(crate) fn client_of(&self, incident: &Incident, step: &Step) -> ClientSpec {
         let signed = || {
-            let name = incident.runbook_of(step)?.clone();
-            let key = DocumentKey { kind: DocumentKind::Runbook, name };
-            self.signed_spec(incident.revision, &key)?.as_runbook()?.step_spec(&step.name)
+            let runbook = self
+                .authorised
+                .get(&incident.revision)?
+                .get(DocumentKind::Runbook, incident.runbook_of(step)?)?;
+            runbook.as_runbook()?.steps.iter().find(|it| it.name == step.name)
         };
-        signed().cloned().unwrap_or_else(|| step.to_spec())
+        signed().map(|it| it.client.clone()).unwrap_or_default()
     }
 
     /// Whether the documents behind this incident's steps were valid when it was opened. An incident
@@ -204,7 +214,7 @@ fn valid_documents(ledger: &Ledger, number: u64, trust: &Trust) -> Option<Vec<Pa
         };
         let parsed = revision.bundle.bundle.sources.iter().filter_map(|source| parse(source).ok());
         let scope = &revision.bundle.bundle.terms.scope;
-        let parsed = parsed.flatten().filter(|one| one.spec().check_scope(scope).is_ok());
+        let parsed = parsed.flatten().filter(|one| one.document.check_scope(scope).is_ok());
         documents.extend(parsed.filter(|one| keys.contains(&one.document.key())));
     }
     Some(documents)

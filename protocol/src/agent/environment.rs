@@ -3,10 +3,7 @@
 use super::output::Variables;
 use crate::{
     agent::context::AgentContext,
-    document::{
-        Scope,
-        spec::{CheckSpec, ProbeSpec, ServiceName},
-    },
+    document::{Check, Probe, Scope, spec::ServiceName},
     ledger::incident::{Attempt, Incident, Subject},
     record::Trigger,
     types::{id::PeerId, incident_state::IncidentState, outcome::Part},
@@ -29,7 +26,7 @@ pub const LAST_REPAIR: &str = "HEARTEN_LAST_REPAIR";
 /// accepts what it was about.
 pub const LAST_CLOSED: &str = "HEARTEN_LAST_CLOSED";
 
-pub(super) fn for_check(context: &AgentContext, check: &CheckSpec) -> Variables {
+pub(super) fn for_check(context: &AgentContext, check: &Check) -> Variables {
     let mut variables = about_peer(context, context.info.id, context.info.id);
     set(&mut variables, "CHECK", check.name.base().to_string());
     if let Some(item) = check.name.item().filter(|_| check.each.is_some()) {
@@ -73,9 +70,9 @@ pub(super) fn for_incident(
         if let Some(item) = check.item() {
             set(&mut variables, "ITEM", item.to_owned());
         }
-        let known = context.ledger.check_spec_for(peer, check);
+        let known = context.ledger.check_for(peer, check);
         let of_item = known.zip(check.item()).and_then(|(known, item)| known.for_item(item));
-        if let Some(ProbeSpec::Container(container)) =
+        if let Some(Probe::Container(container)) =
             of_item.as_ref().or(known).map(|known| &known.probe)
             && !container.name.contains('*')
         {
@@ -96,7 +93,7 @@ pub(super) fn for_incident(
     }
     if let Some((ladder, _)) = incident.ladder() {
         set(&mut variables, "LADDER", ladder.to_string());
-        let meant = context.ledger.documents().ladder_spec(ladder);
+        let meant = context.ledger.documents().ladder(ladder);
         let number = level.map_or(0, |level| level.number);
         if let Some(Scope::Group(label)) = meant.and_then(|l| l.level(number)).map(|l| &l.scope) {
             let member = context.ledger.roster().current_or_former(target);
@@ -115,10 +112,9 @@ pub(super) fn for_incident(
     }
     if let Some(step) = step {
         set(&mut variables, "STEP", step.name.clone());
-        let spec = context.step_spec(incident, step);
-        let umask = spec.umask_in(context.ledger.format());
+        let umask = context.ledger.umask_of(step);
         variables.extend(umask.map(|mask| (UMASK.to_owned(), format!("{mask:03o}"))));
-        if spec.replaces_host && attempt.is_some_and(|one| one.part == Part::Act) {
+        if step.replaces_host && attempt.is_some_and(|one| one.part == Part::Act) {
             variables.insert(JOIN_TOKEN.to_owned(), String::new());
         }
     }

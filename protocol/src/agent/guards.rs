@@ -26,7 +26,7 @@ impl Agent {
     pub fn has_guard(&self, guard: Guard) -> bool {
         let check = self.ledger().guard_of(self.info().id, guard);
         !self.context.policy.observe_only
-            && check.is_some_and(|it| self.context.is_signed_check(it))
+            && check.is_some_and(|it| self.context.is_signed_check(self.info().id, it))
     }
 
     /// The holds that this host obeys.

@@ -2,7 +2,7 @@
 
 use crate::{
     agent::context::AgentContext,
-    document::spec::{SecretSpec, Spec},
+    document::{Document, Secret},
     types::id::Name,
 };
 
@@ -10,7 +10,7 @@ impl AgentContext {
     /// Anyone can encrypt a value, so only those in signed documents count. Otherwise, a compromised
     /// voter could replace the address of a notifier.
     pub fn own_secrets(&self) -> Vec<OwnSecret> {
-        let own = |secret: &SecretSpec| {
+        let own = |secret: &Secret| {
             let signed = secret.sealed_for_host(&self.info).map(|sealed| &sealed.bytes);
             // It has no signature, so it may only open a value that has one.
             let sent =
@@ -22,8 +22,8 @@ impl AgentContext {
             })
         };
         let signed = self.authorised.get(&self.ledger.revision_for(self.info.id));
-        let specs = signed.into_iter().flat_map(|signed| signed.specs.values());
-        specs.filter_map(Spec::as_secret).filter_map(own).collect()
+        let documents = signed.into_iter().flat_map(|signed| signed.0.values());
+        documents.filter_map(Document::as_secret).filter_map(own).collect()
     }
 }
 

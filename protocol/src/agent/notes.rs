@@ -104,7 +104,7 @@ impl Notes {
 
     pub(super) fn send(&mut self, context: &AgentContext, now: Now, out: &mut Vec<Output>) {
         self.unsent.retain(|_, Note { content, notifier, severity, sending }| {
-            let known = context.ledger.documents().notifier_spec(notifier);
+            let known = context.ledger.documents().notifier(notifier);
             let Some(notifier) = known.filter(|_| sending.result.is_none()) else { return false };
             let at = context.clock.now(now);
             if sending.again_at > now.mono
@@ -117,7 +117,7 @@ impl Notes {
                 context.message_of_severity(notifier, content.clone(), *severity, at)
             {
                 sending.begin(now);
-                out.push(Output::Notify { notifier: Box::new(notifier.notifier.clone()), message });
+                out.push(Output::Notify { notifier: Box::new(notifier.clone()), message });
             }
             true
         });

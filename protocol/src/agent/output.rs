@@ -91,7 +91,7 @@ pub struct WorkOrder {
 pub enum Work {
     Command(Command),
     /// Run the `heal` phase of this check's plugin.
-    Heal(Box<Check>),
+    Heal(#[serde(serialize_with = "crate::formats::documents::serialize_check")] Box<Check>),
     Http(HttpCall),
     /// Switch the affected host off or on with a fence agent.
     Fence {
@@ -144,7 +144,7 @@ pub struct OtherNotice {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Output {
     /// Run a check on this host. The result is `CheckRan`.
-    RunCheck { check: Check, variables: Variables },
+    RunCheck { check: Box<Check>, variables: Variables },
     /// Sign this agent's health report, publish it through gossip, and send it directly to the
     /// leader.
     Publish(Report),

@@ -2,7 +2,7 @@
 
 use super::{Agent, failure_detector, shared_replica};
 use crate::{
-    document::spec::ProbeSpec,
+    document::Probe,
     ledger::{Ledger, slice::Slice},
     record::{Entry, Position, Record},
     types::time::Now,
@@ -74,7 +74,7 @@ impl Agent {
         let has_slice = old.is_slice() || ledger.is_slice();
         if index > old.position().index || (has_slice && index == old.position().index) {
             if has_slice && old.alerts().firing != ledger.alerts().firing {
-                self.checks.make_due(now.mono, |check| matches!(check.probe, ProbeSpec::Alert(_)));
+                self.checks.make_due(now.mono, |check| matches!(check.probe, Probe::Alert(_)));
             }
             self.restore(ledger);
             self.context.clock.observe(now, self.context.ledger.last_at());

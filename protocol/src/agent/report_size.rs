@@ -4,7 +4,7 @@
 use super::context::AgentContext;
 use crate::{
     codec,
-    document::spec::ProbeSpec,
+    document::Probe,
     types::{
         alert::EXPIRED,
         health_report::{CHECKS_OMITTED, CheckState, Report, STARTING},
@@ -98,8 +98,8 @@ impl AgentContext {
             .ledger
             .open_incidents()
             .flat_map(|incident| incident.trigger.checks(incident.peer));
-        let counted = self.ledger.documents().check_specs().filter_map(|check| {
-            if let ProbeSpec::Aggregate(group) = &check.probe { Some(&group.check) } else { None }
+        let counted = self.ledger.documents().checks().filter_map(|check| {
+            if let Probe::Aggregate(group) = &check.probe { Some(&group.check) } else { None }
         });
         open.filter(|(peer, _)| *peer == self.info.id)
             .map(|(_, check)| check)

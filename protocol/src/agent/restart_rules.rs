@@ -3,9 +3,8 @@
 use super::context::AgentContext;
 use crate::{
     document::{
-        Step,
+        Probe, Step,
         repair::{heals_unasked, is_for_backend, moves_leftover},
-        spec::ProbeSpec,
     },
     ledger::{
         first_restart::{has_restarted_unasked, restarted_in_vain},
@@ -66,7 +65,7 @@ impl AgentContext {
             if has_cause { OTHER_CAUSE } else { FAILS_VISITORS }
         } else if only_heals && (lacks_server || (details.can_undo && !has_target)) {
             OTHER_CAUSE
-        } else if only_heals && self.ledger.documents().mesh_spec().ask_before_healing {
+        } else if only_heals && self.ledger.documents().settings().ask_before_healing {
             ASKS_FIRST
         } else if heals && let Some(other) = restarted_in_vain(&self.ledger, incident, at) {
             return Some(format!("it has not helped on {}", self.ledger.roster().name(other.peer)));
@@ -95,7 +94,7 @@ impl AgentContext {
 
     fn is_about_work(&self, incident: &Incident) -> bool {
         let check =
-            incident.trigger.check().and_then(|it| self.ledger.check_spec_for(incident.peer, it));
-        check.is_some_and(|it| matches!(it.probe, ProbeSpec::Work(_)))
+            incident.trigger.check().and_then(|it| self.ledger.check_for(incident.peer, it));
+        check.is_some_and(|it| matches!(it.probe, Probe::Work(_)))
     }
 }

@@ -3,13 +3,13 @@
 use super::{Agent, WorkOrder, context::AgentContext};
 use crate::{
     document::{
+        Document,
         parse::standing_approval::StandingApproval,
         repair::{is_for_backend, repair_kind},
-        spec::Spec,
     },
     ledger::incident::Incident,
     types::{
-        document_key::{DocumentKey, DocumentKind},
+        document_key::DocumentKind,
         healing::{LeftDown, RepairClaim, RepairKind},
         report::SharedCause,
     },
@@ -56,9 +56,8 @@ impl AgentContext {
     /// The standing approvals for this kind of step, as this host has verified them in its own document.
     pub(super) fn signed_approvals(&self, incident: &Incident, step: u32) -> Vec<StandingApproval> {
         let repair = incident.step(step).and_then(repair_kind);
-        let key = DocumentKey { kind: DocumentKind::Host, name: self.info.name.clone() };
-        let own = self.signed_spec(self.ledger.revision_for(self.info.id), &key);
-        let own = own.and_then(Spec::as_host).filter(|_| incident.peer == self.info.id);
+        let own = self.signed_document(self.info.id, DocumentKind::Host, &self.info.name);
+        let own = own.and_then(Document::as_host).filter(|_| incident.peer == self.info.id);
         let all = own.into_iter().flat_map(|it| &it.standing_approvals);
         all.filter(|it| Some(it.repair) == repair).cloned().collect()
     }

@@ -3,7 +3,7 @@
 use super::{Agent, WorkOrder, context::AgentContext, leader::notification_facts::Content};
 use crate::{
     agent::standing_approvals::repair_claim,
-    document::{repair::is_for_backend, spec::ProbeSpec},
+    document::{Probe, repair::is_for_backend},
     ledger::{
         incident::{Incident, NotificationKind},
         repair_rules,
@@ -122,11 +122,9 @@ impl Agent {
     /// Whether the host of this incident may know its cause: it is about a service or a disk, and that host is up.
     pub fn may_have_diagnosis(&self, incident: &Incident) -> bool {
         let ledger = self.ledger();
-        let check =
-            incident.trigger.check().and_then(|name| ledger.check_spec_for(incident.peer, name));
+        let check = incident.trigger.check().and_then(|name| ledger.check_for(incident.peer, name));
         let is_local = check.is_some_and(|check| {
-            let is_about_host =
-                matches!(check.probe, ProbeSpec::Disk(_)) || check.probe.is_learned();
+            let is_about_host = matches!(check.probe, Probe::Disk(_)) || check.probe.is_learned();
             check.from.is_none() && (is_about_host || check.service.is_some())
         });
         is_local

@@ -2,10 +2,7 @@
 
 use super::{Agent, Work, WorkOrder, context::AgentContext, environment};
 use crate::{
-    document::{
-        Document, Step,
-        spec::{ActionSpec, ClientSpec},
-    },
+    document::{Action, Step, spec::ClientSpec},
     ledger::{
         incident::{Attempt, Incident},
         step_facts::check_step,
@@ -19,7 +16,7 @@ impl Agent {
         let signed = || {
             let incident = self.incident_of_step(order.incident)?;
             let attempt = incident.attempts.iter().find(|one| one.number == order.attempt)?;
-            Some(self.context.step_spec(incident, incident.step(attempt.step)?).client)
+            Some(self.context.client_of(incident, incident.step(attempt.step)?))
         };
         signed().unwrap_or_default()
     }
@@ -71,35 +68,32 @@ impl AgentContext {
         if part == Part::Act {
             check_step(step, &facts()?)?;
         }
-        match (part, step.action.spec()) {
+        match (part, &step.action) {
             (Part::Verify, _) => step.verify.clone().map(Work::Command).ok_or(nothing),
             (Part::Undo, _) => step.undo.clone().map(Work::Command).ok_or(nothing),
-            (Part::Act, ActionSpec::Run(command)) => Ok(Work::Command(command.clone())),
-            (Part::Act, ActionSpec::Http(call)) => Ok(Work::Http(call.clone())),
-            (Part::Act, ActionSpec::Heal) => {
+            (Part::Act, Action::Run(command)) => Ok(Work::Command(command.clone())),
+            (Part::Act, Action::Http(call)) => Ok(Work::Http(call.clone())),
+            (Part::Act, Action::Heal) => {
                 let check = incident.trigger.check();
                 let check = check.and_then(|check| self.ledger.documents_for(worker).check(check));
                 let Some(check) = check else { return Err(nothing) };
                 // The `heal` phase of a plugin is a command too, so it runs only if enough
                 // operators signed the check.
-                let document = Document::Check(check.clone());
-                let signed = self.is_authorised_for(worker, &document);
+                let signed = self.is_signed_check(worker, check);
                 let check = check.for_host(self.facts(worker, worker)?.labels);
                 signed.then(|| Work::Heal(Box::new(check.clone()))).ok_or(nothing)
             }
-            (Part::Act, ActionSpec::Fence(fence)) => {
+            (Part::Act, Action::Fence(fence)) => {
                 let (agent, power) = (fence.agent.clone(), fence.power);
                 Ok(Work::Fence { agent, power, params: fence.resolve(&facts()?)? })
             }
-            (Part::Act, ActionSpec::Wake(wake)) => {
+            (Part::Act, Action::Wake(wake)) => {
                 let (mac, broadcast) = wake.resolve(&facts()?)?;
                 Ok(Work::Wake { mac, broadcast })
             }
-            (Part::Act, ActionSpec::Ssh(ssh)) => Ok(Work::Ssh(ssh.clone())),
-            (Part::Act, ActionSpec::RestartContainer(name)) => {
-                Ok(Work::RestartContainer(name.clone()))
-            }
-            (Part::Act, ActionSpec::Notify(_)) => Err(nothing),
+            (Part::Act, Action::Ssh(ssh)) => Ok(Work::Ssh(ssh.clone())),
+            (Part::Act, Action::RestartContainer(name)) => Ok(Work::RestartContainer(name.clone())),
+            (Part::Act, Action::Notify(_)) => Err(nothing),
         }
     }
 }

@@ -25,13 +25,12 @@ impl AgentContext {
             .authorised
             .get(&self.ledger.documents().revision())
             .into_iter()
-            .flat_map(|signed| &signed.documents);
+            .flat_map(|signed| signed.0.values());
         let own = current.filter(|one| {
             one.key().kind == DocumentKind::Mesh
                 || matches!(one, Document::Host(host) if host.name == self.info.name)
         });
-        let mut signed = DocumentStore::default();
-        signed.set(own.map(|one| (one.key(), one.clone())).collect());
+        let signed = DocumentStore::of(own.map(|one| (one.key(), one.clone())).collect());
         if signed.host(&self.info.name).is_none() && self.may_lack_own_document() {
             let why = "the voter has not proven that this host has no [[host]] document".to_owned();
             return Err(Refusal::Misassigned { why });

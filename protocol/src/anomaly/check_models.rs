@@ -6,7 +6,7 @@ use crate::{
         forecast::{Forecast, Trend},
         metric_model::{Expected, Metric},
     },
-    document::{Ahead, spec::CheckSpec},
+    document::{Ahead, Check},
     types::{
         id::Name,
         perfdata::Datum,
@@ -35,7 +35,7 @@ impl CheckModels {
     /// summary begins with the reason.
     pub fn judge(
         &mut self,
-        check: &CheckSpec,
+        check: &Check,
         run: (Verdict, &str),
         data: &[Datum],
         at: Timestamp,
@@ -55,7 +55,7 @@ impl CheckModels {
     /// Records the values and describes the metrics that will soon reach their failure threshold.
     fn look_ahead(
         &mut self,
-        check: &CheckSpec,
+        check: &Check,
         ahead: &Ahead,
         data: &[Datum],
         at: Timestamp,
@@ -80,7 +80,7 @@ impl CheckModels {
     /// because a known failure must not become normal.
     fn judge_unusual(
         &mut self,
-        check: &CheckSpec,
+        check: &Check,
         run: (Verdict, &str),
         data: &[Datum],
         at: Timestamp,
@@ -119,7 +119,7 @@ impl CheckModels {
     /// The expected values of a check's metrics at a given time, by label.
     pub fn expectations(
         &self,
-        check: &CheckSpec,
+        check: &Check,
         at: Timestamp,
     ) -> BTreeMap<&str, (&Metric, Option<Expected>)> {
         let Some(unusual) = &check.unusual else { return BTreeMap::new() };
@@ -181,14 +181,11 @@ mod tests {
     use crate::document::Check;
     use crate::{
         anomaly::metric_model::SEEN_MIN,
-        document::{LoadProbe, Probe, Thresholds, Unusual},
+        document::{Unusual, parse::check_of},
     };
 
-    fn check(unusual: Unusual) -> CheckSpec {
-        let per_cpu_hundredths = Thresholds::default();
-        let probe = Probe::Load(LoadProbe { per_cpu_hundredths, minutes: 5 });
-        let name = Name::parse("load").unwrap();
-        Check { unusual: Some(unusual), ..Check::new(name, probe) }.to_spec()
+    fn check(unusual: Unusual) -> Check {
+        Check { unusual: Some(unusual), ..check_of("name = 'load'\nload = { warn = 2, fail = 4 }") }
     }
 
     fn data(text: &str) -> Vec<Datum> {
@@ -268,7 +265,7 @@ mod tests {
         let mut check = check(soon());
         (check.unusual, check.ahead) = (None, Some(Box::new(ahead)));
         let mut check_models = CheckModels::default();
-        let mut judge = |check: &CheckSpec, minute: u32| {
+        let mut judge = |check: &Check, minute: u32| {
             let used = 50.0 + 10.0 * f64::from(minute) / 60.0;
             let text = format!("other={used}%;;60 disk={used}%;;90");
             let at = Timestamp::from_millis(1_795_219_200_000 + u64::from(minute) * 60_000);

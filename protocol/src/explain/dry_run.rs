@@ -2,7 +2,7 @@
 //! the first one.
 
 use crate::{
-    document::{Power, Step, command::Command, spec::ActionSpec},
+    document::{Action, Power, Step, command::Command},
     ledger::{Ledger, repair_rules::RULES},
     types::{
         id::{Name, PeerId},
@@ -54,9 +54,7 @@ pub fn plan(ledger: &Ledger, runbook: &Name, peer: PeerId, at: Timestamp) -> Res
 /// Describes a step in words.
 pub fn planned(step: &Step) -> PlannedStep {
     let mut notes = vec![format!("at most {}", format_span(step.timeout))];
-    if !step.settle.is_zero() {
-        notes.push(format!("settles for {}", format_span(step.settle)));
-    }
+    notes.extend(step.settle.map(|it| format!("settles for {}", format_span(it))));
     notes.extend(step.privileges.user.iter().map(|user| format!("as user {user}")));
     notes.extend(step.secrets.all().map(|secret| format!("with secret \"{secret}\"")));
     notes.extend(step.without_quorum.then(|| "also without a quorum".to_owned()));
@@ -68,29 +66,29 @@ pub fn planned(step: &Step) -> PlannedStep {
             notes.push(format!("{note} {}", in_words(command)));
         }
     }
-    let does = match step.action.spec() {
-        ActionSpec::Run(command) => {
-            notes.extend(step.options().umask.map(|mask| format!("umask {mask:03o}")));
-            notes.extend(step.options().replaces_host.then(|| "replaces the host".to_owned()));
+    let does = match &step.action {
+        Action::Run(command) => {
+            notes.extend(step.umask.map(|mask| format!("umask {mask:03o}")));
+            notes.extend(step.replaces_host.then(|| "replaces the host".to_owned()));
             format!("runs {}", in_words(command))
         }
-        ActionSpec::Notify(notifier) => {
+        Action::Notify(notifier) => {
             notes.clear();
             format!("notifies a person through notifier \"{notifier}\"")
         }
-        ActionSpec::RestartContainer(Some(name)) => format!("restarts the container {name}"),
-        ActionSpec::RestartContainer(None) => "restarts the container of the check".to_owned(),
-        ActionSpec::Heal => "runs the heal phase of the check's plugin".to_owned(),
-        ActionSpec::Http(call) => format!("requests {} {}", call.method, call.url),
-        ActionSpec::Fence(fence) => match fence.power {
+        Action::RestartContainer(Some(name)) => format!("restarts the container {name}"),
+        Action::RestartContainer(None) => "restarts the container of the check".to_owned(),
+        Action::Heal => "runs the heal phase of the check's plugin".to_owned(),
+        Action::Http(call) => format!("requests {} {}", call.method, call.url),
+        Action::Fence(fence) => match fence.power {
             Power::Off => format!("powers the host off with {} and verifies it", fence.agent),
             Power::On => format!("powers the host on with {} and verifies it", fence.agent),
             Power::Reboot => {
                 format!("powers the host off and on with {} and verifies both", fence.agent)
             }
         },
-        ActionSpec::Wake(_) => "wakes the host with Wake-on-LAN".to_owned(),
-        ActionSpec::Ssh(ssh) => {
+        Action::Wake(_) => "wakes the host with Wake-on-LAN".to_owned(),
+        Action::Ssh(ssh) => {
             format!("runs over ssh, as {} on the host: {}", ssh.user, ssh.command)
         }
     };

@@ -87,7 +87,7 @@ pub fn still_in_effect(incident: &Incident) -> Option<String> {
 /// Describes what opened an incident of this peer.
 pub fn signal(ledger: &Ledger, peer: PeerId, trigger: &Trigger) -> String {
     let level = if let Trigger::Ladder { ladder, level, .. } = trigger {
-        ledger.documents().ladder_spec(ladder).and_then(|ladder| ladder.level(*level))
+        ledger.documents().ladder(ladder).and_then(|ladder| ladder.level(*level))
     } else {
         None
     };
@@ -377,7 +377,7 @@ fn overtaken(ledger: &Ledger, incident: &Incident) -> Option<Sentence> {
     let plan = incident.plan.as_ref().filter(|_| !incident.state.is_over() && !of_ladder)?;
     let key = DocumentKey { kind: DocumentKind::Runbook, name: plan.name.clone() };
     let becomes = match ledger.documents().documents().get(&key) {
-        Some(Document::Runbook(current)) if current == plan => return None,
+        Some(Document::Runbook(current)) if current.to_plan() == *plan => return None,
         Some(_) => "says something else",
         None => "is gone",
     };

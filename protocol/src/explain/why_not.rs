@@ -10,11 +10,7 @@ use crate::{
         Agent,
         leader::{Count, failure},
     },
-    document::{
-        Runbook, Selector,
-        problem::did_you_mean,
-        spec::{CheckSpec, ProbeSpec},
-    },
+    document::{Check, Probe, Runbook, Selector, problem::did_you_mean},
     ledger::incident::{Incident, Subject},
     record::Trigger,
     types::{
@@ -90,9 +86,8 @@ impl Agent {
     pub fn why_not(&self, now: Now, name: &Name, peer: PeerId) -> WhyNot {
         let roster = self.context.ledger.roster();
         let called = roster.name(peer);
-        let Some(check) = self.context.ledger.documents().check_spec(name) else {
-            let known =
-                self.context.ledger.documents().check_specs().map(|check| check.name.as_str());
+        let Some(check) = self.context.ledger.documents().check(name) else {
+            let known = self.context.ledger.documents().checks().map(|check| check.name.as_str());
             let hint = did_you_mean(name.as_str(), known)
                 .unwrap_or_else(|| "`hearten document list` shows all checks".to_owned());
             let text = format!("there is no check \"{name}\"; {hint}");
@@ -123,7 +118,7 @@ impl Agent {
             return WhyNot::trigger(Reason::NotForThisPeer, text);
         }
         if let Some(canary) = self.context.ledger.documents().canary()
-            && self.context.ledger.documents_for(peer).check_spec(name).is_none()
+            && self.context.ledger.documents_for(peer).check(name).is_none()
         {
             return WhyNot::trigger(
                 Reason::NotForThisPeer,
@@ -144,9 +139,7 @@ impl Agent {
         }
         let documents = self.context.ledger.documents_for(peer);
         let at = self.context.clock.now(now);
-        if let Some(until) =
-            documents.check_spec(name).and_then(|own| documents.reopens_at(own, at))
-        {
+        if let Some(until) = documents.check(name).and_then(|own| documents.reopens_at(own, at)) {
             let text = Refusal::ServiceHours { check: name.clone(), until }.to_string();
             return WhyNot { until: Some(until), ..WhyNot::trigger(Reason::ServiceHours, text) };
         }
@@ -175,7 +168,7 @@ impl Agent {
         if let Some(count) = self.context.count_hosts(check) {
             return self.counted(name, &count);
         }
-        if matches!(check.probe, ProbeSpec::Job(_)) {
+        if matches!(check.probe, Probe::Job(_)) {
             return self.waits_for_jobs(check);
         }
         if member.status() != MemberStatus::Running {
@@ -276,7 +269,7 @@ impl Agent {
     }
 
     /// Explains a check on jobs that has no open incident.
-    fn waits_for_jobs(&self, check: &CheckSpec) -> WhyNot {
+    fn waits_for_jobs(&self, check: &Check) -> WhyNot {
         let name = &check.name;
         let Some(job_store) = self.context.ledger.whole().map(|whole| whole.job_store()) else {
             let text = format!("only a voter knows the jobs of check \"{name}\": ask one");
@@ -314,7 +307,7 @@ impl Agent {
     }
 
     /// Explains a check that has no incident and does not warn or fail.
-    fn well(&self, peer: PeerId, check: &CheckSpec, state: Option<&CheckState>) -> WhyNot {
+    fn well(&self, peer: PeerId, check: &Check, state: Option<&CheckState>) -> WhyNot {
         let (name, called) = (&check.name, self.context.ledger.roster().name(peer));
         let needed = check.runs_to_fail();
         // Only the peer itself counts its consecutive failures.
@@ -356,7 +349,7 @@ impl Agent {
         &self,
         now: Now,
         peer: PeerId,
-        check: &CheckSpec,
+        check: &Check,
         state: &CheckState,
         latest: Option<&Incident>,
     ) -> WhyNot {
@@ -368,7 +361,7 @@ impl Agent {
             summary: state.summary.clone(),
         };
         let labels = self.context.ledger.roster().member(peer).map(|member| &member.labels);
-        if let Some(ladder) = self.context.ledger.documents().ladder_specs().find(|ladder| {
+        if let Some(ladder) = self.context.ledger.documents().ladders().find(|ladder| {
             ladder.level_of(name).is_some() && labels.is_some_and(|of| ladder.selector.fits(of))
         }) {
             let (of, quiesce) = (&ladder.name, format_span(ladder.quiesce));

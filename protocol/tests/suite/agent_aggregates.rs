@@ -50,7 +50,7 @@ fn too_few_passing_hosts_open_one_incident_for_the_group() {
     assert_eq!(about(&driver), [], "two of four are enough");
     let leader = &driver.hosts[&1].agent;
     let check = leader.ledger().documents().check(&name("enough-web")).expect("it").clone();
-    let count = leader.context().count_hosts(&check.to_spec()).expect("an aggregate");
+    let count = leader.context().count_hosts(&check).expect("an aggregate");
     assert_eq!(count.summary(), "2 of 4 pass, 2 needed; not on web-3, web-4");
     assert_eq!((count.verdict(), count.affected), (Verdict::Pass, Some(id(3))));
 
@@ -99,7 +99,7 @@ fn new_leader_without_reports_opens_no_incident() {
     driver.restart(1);
     let leader = &driver.hosts[&1].agent;
     let check = leader.ledger().documents().check(&name("enough-web")).expect("it").clone();
-    let count = leader.context().count_hosts(&check.to_spec()).expect("an aggregate");
+    let count = leader.context().count_hosts(&check).expect("an aggregate");
     assert_eq!(count.verdict(), Verdict::Unknown, "{count:?}");
     driver.settle();
     assert_eq!(about(&driver), []);

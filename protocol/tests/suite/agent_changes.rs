@@ -224,7 +224,7 @@ fn diagnosis_comes_before_the_details_and_the_command_names_the_change() {
     driver.pass(60_000);
     let (mut message, incident) =
         (calls(&driver).remove(0), driver.ledger.open_incidents().next().expect("open"));
-    let ops = driver.ledger.documents().notifier_spec(&name("ops")).expect("applied");
+    let ops = driver.ledger.documents().notifier(&name("ops")).expect("applied");
     message.add_diagnosis(ops, incident, ["it is full", "the mounts changed", "3fa9c1"]);
     let (text, id) = (message.text, incident.id);
     assert!(

@@ -63,9 +63,11 @@ fn readme_example_is_parsed_correctly() {
         panic!("a check")
     };
     let argv = ["/bin/sh", "-c", "test -e /run/web/$HEARTEN_HOST.ok"].map(str::to_owned);
-    assert_eq!(check.probe, Probe::Command(Command::Argv(argv.to_vec())));
+    assert!(
+        matches!(&check.probe, Probe::Command(it) if it.command == Command::Argv(argv.to_vec()))
+    );
     assert_eq!((check.every, check.timeout), (Duration::from_secs(1), Duration::from_secs(5)));
-    assert_eq!((check.fail_after, check.pass_after), (2, 1));
+    assert_eq!((check.runs_to_fail(), check.pass_after), (2, 1));
     assert_eq!(check.selector.0.get("role"), Some(&Condition::is("web")));
 
     let Some(Document::Runbook(web)) = documents.get(&key(DocumentKind::Runbook, "restart-web"))
@@ -78,7 +80,7 @@ fn readme_example_is_parsed_correctly() {
     assert_eq!(web.evidence.len(), 1);
     assert_eq!(web.steps.len(), 2);
     assert_eq!(web.steps[0].by, By::Affected);
-    assert_eq!(web.steps[0].settle, Duration::from_secs(2));
+    assert_eq!(web.steps[0].settle, Some(Duration::from_secs(2)));
     assert_eq!(web.steps[1].action, Action::Notify(Name::parse("ops").expect("a name")));
 
     let Some(Document::Runbook(silent)) =
@@ -93,7 +95,8 @@ fn readme_example_is_parsed_correctly() {
     let Some(Document::Notifier(ops)) = documents.get(&key(DocumentKind::Notifier, "ops")) else {
         panic!("a notifier")
     };
-    assert_eq!(ops.channel, Channel::Webhook { url: "http://127.0.0.1:9099/hook".to_owned() });
+    let url = protocol::document::Where::At("http://127.0.0.1:9099/hook".to_owned());
+    assert!(matches!(&ops.channel, Channel::Webhook(it) if it.url == url));
     let mesh = Bounds { at_once: Some(2), share_percent: Some(30), ..Bounds::default() };
     let limits = Limits { mesh, ..Limits::default() };
     assert_eq!(

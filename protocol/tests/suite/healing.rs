@@ -367,7 +367,7 @@ fn message_about_a_failed_undo_does_not_offer_it_again() {
     order(&mut driver, Action::Approve { incident });
     driver.pass(60_000);
     let (mut message, ledger) = (messages(&driver).pop().unwrap(), &driver.ledger);
-    let ops = ledger.documents().notifier_spec(&message.notifier).unwrap();
+    let ops = ledger.documents().notifier(&message.notifier).unwrap();
     message.add_diagnosis(ops, &ledger.incidents()[&incident], ["typo", "An undo would", "3f"]);
     let text = message.text;
     assert!(text.contains("\"undo\" failed") && !text.contains("An undo would"), "{text}");

@@ -60,7 +60,7 @@ impl Examples {
         for mut message in all {
             let incident = driver.ledger.incidents().get(&message.incident);
             if let Some(incident) = incident.filter(|it| it.asks_for_undo()) {
-                let ops = driver.ledger.documents().notifier_spec(&name("ops")).expect("applied");
+                let ops = driver.ledger.documents().notifier(&name("ops")).expect("applied");
                 let cause = "/etc/nginx/nginx.conf changed 34s before: listen 80 → 81";
                 message.add_diagnosis(ops, incident, [cause, "", "6ef538b0c9"]);
             }

@@ -236,7 +236,7 @@ fn question_about_a_restart_does_not_offer_an_undo() {
         set(&mut driver, APP, CannotStart).can_undo = can_undo;
         driver.pass(60_000);
         let (mut message, ledger) = (messages(&driver).remove(0), &driver.ledger);
-        let ops = ledger.documents().notifier_spec(&message.notifier).unwrap();
+        let ops = ledger.documents().notifier(&message.notifier).unwrap();
         let incident = &ledger.incidents()[&message.incident];
         message.add_diagnosis(ops, incident, ["a typo", "An undo would restore /a", "3fa9c1"]);
         assert!(message.text.contains(&format!("Step \"{step}\" waits")), "{}", message.text);

@@ -125,7 +125,7 @@ fn one_approval_covers_the_hosts_of_its_message_but_no_later_one() {
     let (mut driver, mut message) = rollout("");
     assert!(!message.text.contains("--change"), "it has shown no difference: {}", message.text);
     let ledger = &driver.ledger;
-    let notifier = ledger.documents().notifier_spec(&name("ops")).expect("applied");
+    let notifier = ledger.documents().notifier(&name("ops")).expect("applied");
     message.add_diagnosis(notifier, &ledger.incidents()[&message.incident], ["a cause", "", "0a"]);
     assert!(
         message.text.contains(&format!("--change {}`", EditId::of(&"typo"))),

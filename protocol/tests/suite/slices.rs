@@ -10,7 +10,7 @@ use protocol::{
     document::{
         Secret,
         bundle::Canary,
-        secret::{Abridged, SealedValue},
+        secret::{Abridged, SealedValue, SharedValue},
     },
     ledger::{
         Ledger,
@@ -40,7 +40,12 @@ fn secret(size: u64, version: u8) -> String {
         let bytes = [&n.to_be_bytes()[..], &[version; 72]].concat();
         (format!("web-{n}"), SealedValue { public_key: info(n).public_key, bytes })
     });
-    Secret { name: name("key"), recipients: recipients.collect() }.to_toml_with(&[version; 3_300])
+    Secret {
+        name: name("key"),
+        value: Some(SharedValue(vec![version; 3_300])),
+        recipients: recipients.collect(),
+    }
+    .to_toml()
 }
 
 /// The number in the key that opens the secret of this host, and the version of its value.

@@ -2,7 +2,7 @@
 
 use crate::{reason_to_ask::ReasonToAsk, search::restart::RestartFindings};
 use protocol::{
-    document::spec::ProbeSpec,
+    document::Probe,
     types::{
         report::{CheckDetails, SharedCause},
         service_status::ServiceStatus,
@@ -46,14 +46,13 @@ pub fn fit_repair(
 /// Names the service whose restart could end the errors of a check, which has failed for `lasted`.
 pub fn fit_restart(
     details: &mut CheckDetails,
-    probe: &ProbeSpec,
+    probe: &Probe,
     found: Option<&RestartFindings>,
     lasted: Duration,
 ) {
-    let is_unhealthy = matches!(probe, ProbeSpec::Container(_))
+    let is_unhealthy = matches!(probe, Probe::Container(_))
         && details.status == Some(ServiceStatus::AnswersWrongly);
-    let has_only_errors =
-        details.fails_visitors || is_unhealthy || matches!(probe, ProbeSpec::Site(_));
+    let has_only_errors = details.fails_visitors || is_unhealthy || matches!(probe, Probe::Site(_));
     let found = found.filter(|_| has_only_errors);
     details.is_searching |= lasted < FIRST_RESULTS_WITHIN
         && found.is_some_and(|it| it.reason_to_ask == Some(ReasonToAsk::NotYet));

@@ -66,7 +66,7 @@ pub(crate) fn lasts(test: &Test, documents: &BTreeMap<DocumentKey, Document>) ->
 
 /// Returns the longest time that a check can need for a verdict.
 fn to_verdict(check: &Check) -> Duration {
-    check.every.max(check.timeout).saturating_mul(check.fail_after.max(check.pass_after) + 1)
+    check.every.max(check.timeout).saturating_mul(check.runs_to_fail().max(check.pass_after) + 1)
 }
 
 /// `place` is the index of its host.

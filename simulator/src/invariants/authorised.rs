@@ -4,12 +4,7 @@ use super::Observed;
 use crate::invariants::invariant::{AgentStep, Invariant};
 use protocol::{
     agent::{Output, Work},
-    document::{
-        Check, Collect, EvidenceItem,
-        command::Command,
-        parse::parse,
-        spec::{CheckSpec, ProbeSpec, Spec},
-    },
+    document::{Check, Collect, Document, EvidenceItem, Probe, command::Command, parse::parse},
 };
 
 /// Checks each step of an agent. Uses the documents of the scenario, not those in the ledger.
@@ -31,13 +26,13 @@ impl Invariant for Authorised {
         for output in agent_step.outputs {
             if let Output::RunCheck { check, .. } = output {
                 if !self.seen.contains(check) {
-                    self.seen.push(check.clone());
-                    wanted.extend(of_check(&check.to_spec()));
+                    self.seen.push(Check::clone(check));
+                    wanted.extend(of_check(check));
                 }
             } else if let Output::Execute(order) = output {
                 match &order.work {
                     Work::Command(command) => wanted.push(command.clone()),
-                    Work::Heal(check) => wanted.extend(of_check(&check.to_spec())),
+                    Work::Heal(check) => wanted.extend(of_check(check)),
                     Work::Http(_)
                     | Work::Fence { .. }
                     | Work::Wake { .. }
@@ -62,8 +57,8 @@ impl Invariant for Authorised {
     }
 }
 
-fn of_check(check: &CheckSpec) -> Option<Command> {
-    if let ProbeSpec::Command(probe) = &check.probe { Some(probe.command.clone()) } else { None }
+fn of_check(check: &Check) -> Option<Command> {
+    if let Probe::Command(probe) = &check.probe { Some(probe.command.clone()) } else { None }
 }
 
 fn of_evidence(items: &[EvidenceItem]) -> impl Iterator<Item = &Command> {
@@ -76,12 +71,12 @@ fn commands(world: &dyn Observed) -> Vec<Command> {
     let sources = world.documents();
     let parsed = sources.iter().flat_map(|source| parse(source).unwrap_or_default());
     let mut commands = Vec::new();
-    for document in parsed.map(|parsed| parsed.spec().clone()) {
-        if let Spec::Check(check) = document {
+    for document in parsed.map(|parsed| parsed.document.clone()) {
+        if let Document::Check(check) = document {
             commands.extend(check.variants().filter_map(of_check));
-        } else if let Spec::Runbook(runbook) = document {
+        } else if let Document::Runbook(runbook) = document {
             commands.extend(of_evidence(&runbook.evidence).cloned());
-            for step in runbook.plan.steps {
+            for step in runbook.steps {
                 commands.extend(step.action.command().cloned());
                 commands.extend(step.undo.into_iter().chain(step.verify));
             }

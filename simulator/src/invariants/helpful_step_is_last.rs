@@ -27,7 +27,7 @@ fn helpful_step(world: &dyn Observed, incident: &Incident) -> Option<u32> {
     let ((id, number), start_time) = world.repaired_by(&(incident.peer, check.clone()))?;
     let attempt = incident.attempts.iter().find(|one| (incident.id, one.number) == (id, number))?;
     let settle = incident.step(attempt.step)?.settle;
-    let is_in_time = start_time < if settle.is_zero() { BY_DEFAULT } else { settle };
+    let is_in_time = start_time < settle.unwrap_or(BY_DEFAULT);
     let is_alternative = !incident.plan.as_ref()?.sequence && incident.ladder().is_none();
     (is_in_time && is_alternative && incident.succeeded(attempt)).then_some(attempt.step)
 }

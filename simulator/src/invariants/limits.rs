@@ -4,7 +4,7 @@
 use super::Observed;
 use crate::invariants::invariant::{AgentStep, Invariant};
 use protocol::{
-    document::{Selector, spec::OnSpec},
+    document::{On, Selector},
     ledger::incident::Incident,
     record::local_start::LocalStart,
     types::id::PeerId,
@@ -110,11 +110,9 @@ fn is_limited(world: &dyn Observed, (id, number): super::AttemptKey) -> bool {
 fn in_scope(world: &dyn Observed, incident: &Incident) -> BTreeSet<PeerId> {
     let ledger = world.truth();
     let Some(plan) = &incident.plan else { return BTreeSet::new() };
-    let signal = match plan.on.spec() {
-        OnSpec::Check(check) => {
-            ledger.documents().check_spec(check).map(|check| check.selector.clone())
-        }
-        OnSpec::Peer(_) | OnSpec::Ladder(_) | OnSpec::Operator => None,
+    let signal = match &plan.on {
+        On::Check(check) => ledger.documents().check(check).map(|check| check.selector.clone()),
+        On::Peer(_) | On::Ladder(_) | On::Operator => None,
     };
     let signal: Selector = signal.unwrap_or_default();
     ledger

@@ -10,7 +10,7 @@ use crate::invariants::invariant::{AgentStep, Invariant, is_there};
 use crate::invariants::observation::whole;
 use protocol::{
     agent::leader::notification_groups::LONGEST_PAUSE,
-    document::spec::ProbeSpec,
+    document::Probe,
     ledger::incident::{Incident, Notice, Subject},
     types::{
         id::{Name, PeerId},
@@ -125,9 +125,9 @@ fn well_held(
     let is_wrong = match Subject::of(&incident.trigger) {
         Subject::Check(check) => {
             // An aggregate depends on the checks of many hosts.
-            let known = world.truth().documents().check_spec(&check);
+            let known = world.truth().documents().check(&check);
             let is_aggregate = known
-                .is_some_and(|it| matches!(it.probe, ProbeSpec::Aggregate(_)) || it.from.is_some());
+                .is_some_and(|it| matches!(it.probe, Probe::Aggregate(_)) || it.from.is_some());
             is_aggregate || !runs || ailing.contains(&(incident.peer, check))
         }
         Subject::Silence => !runs,

@@ -12,7 +12,7 @@ use super::{
 use crate::invariants::invariant::{AgentStep, Invariant};
 use protocol::{
     agent::leader::notification_groups::LONGEST_PAUSE,
-    document::{Retry, Runbook, marks::TIME_TO_RECOVER, spec::ProbeSpec},
+    document::{Probe, Retry, Runbook, runbook::TIME_TO_RECOVER},
     ledger::{
         incident::{EVIDENCE_MARGIN, Incident},
         replacements::JOINS_WITHIN,
@@ -129,9 +129,9 @@ fn within(world: &dyn Observed, problem: &Problem, plan: Option<&Runbook>) -> Du
         Problem::Check(peer, name) => {
             let fails = world.broken().get(&(*peer, name.clone())) == Some(&Verdict::Fail);
             let unclear = if fails { Duration::ZERO } else { NOTICED_AFTER };
-            ledger.check_spec_for(*peer, name).map_or(unclear, |check| {
+            ledger.check_for(*peer, name).map_or(unclear, |check| {
                 let runs = check.runs_to_fail().max(check.pass_after) + 1;
-                let analyses = u32::from(matches!(check.probe, ProbeSpec::Plugin(_)));
+                let analyses = u32::from(matches!(check.probe, Probe::Plugin(_)));
                 (check.every + check.jitter + check.timeout) * runs
                     + unclear
                     + check.timeout * analyses
@@ -149,8 +149,10 @@ fn within(world: &dyn Observed, problem: &Problem, plan: Option<&Runbook>) -> Du
                 Retry::Until { every, .. } => every,
             };
             let parts = 1 + u32::from(step.verify.is_some()) + u32::from(step.undo.is_some());
-            let joins = if step.options().replaces_host { JOINS_WITHIN } else { Duration::ZERO };
-            step.timeout * parts + step.settle.max(TIME_TO_RECOVER).max(joins) + again
+            let joins = if step.replaces_host { JOINS_WITHIN } else { Duration::ZERO };
+            step.timeout * parts
+                + step.settle.unwrap_or_default().max(TIME_TO_RECOVER).max(joins)
+                + again
         });
         evidence + EVIDENCE_MARGIN + step.max().unwrap_or_default()
     });

@@ -4,7 +4,7 @@ use super::Observed;
 use crate::invariants::invariant::is_there;
 use crate::invariants::observation::whole;
 use protocol::{
-    document::{Quiet, spec::CheckSpec},
+    document::{Check, Quiet},
     ledger::incident::{Fact, Incident},
     record::{Trigger, Unhandled},
     types::{
@@ -26,18 +26,18 @@ pub(super) fn problems(world: &dyn Observed) -> Vec<Problem> {
     let ledger = world.truth();
     let ailing = world.ailing();
     let is_explained = |peer: PeerId, check: &Name| {
-        let check = ledger.documents().check_spec(check);
+        let check = ledger.documents().check(check);
         check.is_some_and(|check| {
             check.depends_on.iter().any(|parent| ailing.contains(&(peer, parent.clone())))
         })
     };
     let documents = ledger.documents();
-    let is_closed = |check: &CheckSpec| documents.reopens_at(check, world.now()).is_some();
+    let is_closed = |check: &Check| documents.reopens_at(check, world.now()).is_some();
     let checks = ailing
         .iter()
-        .filter(|(_, check)| !documents.check_spec(check).is_some_and(is_closed))
+        .filter(|(_, check)| !documents.check(check).is_some_and(is_closed))
         // One host that sees a failure is no problem for a check with `from`.
-        .filter(|(_, check)| documents.check_spec(check).is_none_or(|it| it.from.is_none()))
+        .filter(|(_, check)| documents.check(check).is_none_or(|it| it.from.is_none()))
         .filter(|(peer, check)| is_there(world, *peer) && !is_explained(*peer, check))
         .map(|(peer, check)| Problem::Check(*peer, check.clone()));
     let lone = world.lone_host();
@@ -48,7 +48,7 @@ pub(super) fn problems(world: &dyn Observed) -> Vec<Problem> {
     let silent = world.peers().iter().filter(is_silent).map(|peer| Problem::Silence(*peer));
     let missed =
         whole(ledger).job_store().jobs().filter(|job| job.trouble.is_some()).filter(|job| {
-            !documents.check_specs().any(|check| job.is_watched_by(check) && is_closed(check))
+            !documents.checks().any(|check| job.is_watched_by(check) && is_closed(check))
         });
     checks.chain(silent).chain(missed.map(|job| Problem::Job(job.name.clone()))).collect()
 }

@@ -4,8 +4,8 @@ use super::Observed;
 use crate::invariants::invariant::{AgentStep, Invariant, executions};
 use protocol::{
     document::{
+        Document,
         parse::{parse, standing_approval::StandingApproval},
-        spec::Spec,
     },
     types::{healing::RepairKind, id::PeerId, outcome::Part, time::Timestamp},
 };
@@ -18,8 +18,9 @@ pub(super) struct StandingApprovals {
 
 fn signed_for(world: &dyn Observed, host: &str) -> Vec<StandingApproval> {
     let parsed = world.documents().iter().flat_map(|source| parse(source).unwrap_or_default());
-    let own = parsed
-        .filter_map(|it| Spec::as_host(it.spec()).filter(|it| it.name.as_str() == host).cloned());
+    let own = parsed.filter_map(|it| {
+        Document::as_host(&it.document).filter(|it| it.name.as_str() == host).cloned()
+    });
     own.flat_map(|it| it.standing_approvals).collect()
 }
 
@@ -36,8 +37,7 @@ impl Invariant for StandingApprovals {
                 .filter(|it| it.approve.is_some() && attempt.part == Part::Act);
             let Some(step) = step.filter(|_| incident.approved.is_empty()) else { continue };
             let (id, peer, at) = (incident.id, incident.peer, attempt.assigned_at);
-            let check =
-                incident.trigger.check().and_then(|it| world.truth().check_spec_for(peer, it));
+            let check = incident.trigger.check().and_then(|it| world.truth().check_for(peer, it));
             let service = check
                 .and_then(|it| it.watched_service())
                 .map(|it| it.as_str().to_owned())

@@ -15,7 +15,7 @@ impl Invariant for StopNotUndone {
         for execution in executions(world, agent_step) {
             let (incident, attempt) = execution?;
             let Some(name) = incident.trigger.check() else { continue };
-            let check = world.truth().check_spec_for(incident.peer, name);
+            let check = world.truth().check_for(incident.peer, name);
             let since = world.stopped_since(&(incident.peer, name.clone()));
             // Only the next run of the check finds the stop.
             let is_known = check.zip(since).is_some_and(|(check, since)| {

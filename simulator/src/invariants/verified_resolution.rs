@@ -91,7 +91,7 @@ fn watched<'w>(world: &dyn Observed, incident: &'w Incident) -> Option<(&'w Inci
         return None;
     };
     let member = world.truth().roster().member(incident.peer)?;
-    let known = world.truth().documents().check_spec(check)?;
+    let known = world.truth().documents().check(check)?;
     let is_remote = known.from.is_some();
     (known.selector.fits(&member.labels) && !is_remote).then_some((incident, check))
 }

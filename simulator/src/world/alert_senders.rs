@@ -4,7 +4,7 @@
 use super::{event_queue::Event, execution::Execution, host::EPOCH, state::World};
 use crate::scenario::{HostAction, ScenarioAction};
 use protocol::{
-    document::spec::ProbeSpec,
+    document::Probe,
     record::Record,
     types::{
         alert::{Alert, AlertEvent, AlertId},
@@ -81,7 +81,7 @@ impl World<'_> {
     pub(crate) fn failing_in_the_scenario(&self) -> BTreeSet<(PeerId, Name)> {
         let documents = self.raft.truth.documents();
         let runs_there = |(peer, check): &&(PeerId, Name)| {
-            let host = self.hosts.get(peer).zip(documents.check_spec(check));
+            let host = self.hosts.get(peer).zip(documents.check(check));
             host.is_some_and(|(host, check)| check.selector.fits(&documents.labels_of(&host.info)))
         };
         let mut ailing: BTreeSet<(PeerId, Name)> =
@@ -89,8 +89,8 @@ impl World<'_> {
         let now = EPOCH.plus(self.time);
         for (_, labels, _) in self.firing.values() {
             let Ok(alert) = Alert::new(labels.clone(), "", now, None) else { continue };
-            for check in self.raft.truth.documents().check_specs() {
-                let ProbeSpec::Alert(probe) = &check.probe else { continue };
+            for check in self.raft.truth.documents().checks() {
+                let Probe::Alert(probe) = &check.probe else { continue };
                 let hosts = self.raft.truth.roster().hosts();
                 let about = hosts.filter(|(_, member)| {
                     check.selector.fits(&member.labels)
@@ -105,9 +105,8 @@ impl World<'_> {
     /// Whether the check of this execution watches alerts. If so, the external system ends its
     /// alerts after a while.
     pub(super) fn alert_is_mended(&mut self, execution: &Execution) -> bool {
-        let check =
-            execution.check.as_ref().and_then(|c| self.raft.truth.documents().check_spec(c));
-        let Some(ProbeSpec::Alert(probe)) = check.map(|check| check.probe.clone()) else {
+        let check = execution.check.as_ref().and_then(|c| self.raft.truth.documents().check(c));
+        let Some(Probe::Alert(probe)) = check.map(|check| check.probe.clone()) else {
             return false;
         };
         let Some(member) = self.raft.truth.roster().member(execution.target).cloned() else {

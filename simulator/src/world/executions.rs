@@ -17,10 +17,7 @@ use crate::{
 };
 use protocol::{
     agent::{Input, Observation, Work, WorkOrder},
-    document::{
-        AlertProbe, Check, EvidenceItem, Power,
-        spec::{CheckSpec, ProbeSpec},
-    },
+    document::{AlertProbe, Check, EvidenceItem, Power, Probe},
     record::{
         attempt_report::{AttemptReport, EvidenceSummary},
         local_start::LocalStart,
@@ -41,11 +38,11 @@ const TAKES: Duration = Duration::from_millis(300);
 const BOOT_TAKES: Duration = Duration::from_secs(20);
 
 impl World<'_> {
-    pub(super) fn run_check(&mut self, daemon: Daemon, stored: &Check) {
+    pub(super) fn run_check(&mut self, daemon: Daemon, due: &Check) {
         let process = self.hosts[&daemon.peer].process.as_ref();
-        let scheduled = process.and_then(|it| it.agent.scheduled_check(&stored.name));
-        let check = &scheduled.cloned().unwrap_or_else(|| stored.to_spec());
-        if let ProbeSpec::Alert(probe) = &check.probe {
+        let scheduled = process.and_then(|it| it.agent.scheduled_check(&due.name));
+        let check = &scheduled.unwrap_or(due).clone();
+        if let Probe::Alert(probe) = &check.probe {
             return self.look_at_alerts(daemon, check, probe);
         }
         if check.items().is_some() {
@@ -78,7 +75,7 @@ impl World<'_> {
     }
 
     /// Evaluates alerts of external systems, as they are in the agent's own ledger.
-    fn look_at_alerts(&mut self, daemon: Daemon, check: &CheckSpec, probe: &AlertProbe) {
+    fn look_at_alerts(&mut self, daemon: Daemon, check: &Check, probe: &AlertProbe) {
         let host = &self.hosts[&daemon.peer];
         let Some(process) = &host.process else { return };
         let (verdict, summary) = process.agent.context().judge_alerts(probe, host.now(self.time));
@@ -266,7 +263,7 @@ impl World<'_> {
             Some(check) => {
                 self.restart_service((execution.target, check.clone()), key);
                 // All hosts see the same service.
-                let known = self.raft.truth.documents().check_spec(check);
+                let known = self.raft.truth.documents().check(check);
                 if known.is_some_and(|known| known.from.is_some()) {
                     self.broken.retain(|(_, name), _| name != check);
                 }

@@ -182,7 +182,7 @@ impl World<'_> {
             .raft
             .truth
             .documents()
-            .check_specs()
+            .checks()
             .filter(|check| check.selector.fits(labels))
             .map(|check| &check.name)
             .collect();

@@ -49,7 +49,7 @@ impl World<'_> {
             self.broken.remove(&service);
             return;
         }
-        let check = self.raft.truth.check_spec_for(service.0, &service.1);
+        let check = self.raft.truth.check_for(service.0, &service.1);
         let knows = check.is_some_and(|check| check.service.is_some());
         self.break_service(service.clone(), if knows { status.verdict() } else { Verdict::Fail });
         self.services.statuses.insert(service, (status, self.time));

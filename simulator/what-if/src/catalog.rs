@@ -6,10 +6,10 @@
 use crate::mesh::{HOSTS_MAX, Mesh};
 use protocol::{
     document::{
-        By, Document, Jobs, Runbook,
+        By, Check, Document, Jobs, Notifier, On, Probe, Runbook,
         bundle::{Bundle, Source},
         source_text::{Written, written},
-        spec::{CheckSpec, JobSpec, NotifierSpec, OnSpec, ProbeSpec, Spec, Specs},
+        spec::JobSpec,
         validate::read_bundle,
     },
     types::{
@@ -29,7 +29,6 @@ pub(crate) const SLOW: Duration = Duration::from_secs(60);
 #[derive(Debug, Clone, Default)]
 pub struct Catalog {
     texts: BTreeMap<DocumentKey, Written>,
-    specs: Specs,
 }
 
 /// Some documents of a catalog.
@@ -58,10 +57,7 @@ impl Catalog {
         let mut all = self.texts.clone();
         all.extend(sources.iter().flat_map(written));
         all.retain(|key, _| after.contains_key(key));
-        Ok(Self {
-            specs: all.iter().map(|(key, one)| (key.clone(), one.spec())).collect(),
-            texts: all,
-        })
+        Ok(Self { texts: all })
     }
 
     pub fn documents(&self) -> impl Iterator<Item = &Document> {
@@ -80,15 +76,15 @@ impl Catalog {
     }
 
     pub(crate) fn selects_by_name(&self) -> bool {
-        self.specs.values().any(Spec::selects_by_name)
+        self.documents().any(Document::selects_by_name)
     }
 
-    pub(crate) fn checks(&self) -> impl Iterator<Item = &CheckSpec> {
-        self.specs.values().filter_map(Spec::as_check)
+    pub(crate) fn checks(&self) -> impl Iterator<Item = &Check> {
+        self.documents().filter_map(Document::as_check)
     }
 
-    pub(crate) fn notifiers(&self) -> impl Iterator<Item = &NotifierSpec> {
-        self.specs.values().filter_map(Spec::as_notifier)
+    pub(crate) fn notifiers(&self) -> impl Iterator<Item = &Notifier> {
+        self.documents().filter_map(Document::as_notifier)
     }
 
     pub(crate) fn runbooks(&self) -> impl Iterator<Item = &Runbook> {
@@ -99,8 +95,8 @@ impl Catalog {
         self.texts.get(&DocumentKey { kind, name: name.base() }).map(|one| &one.document)
     }
 
-    pub(crate) fn check(&self, name: &Name) -> Option<&CheckSpec> {
-        self.specs.get(&DocumentKey { kind: DocumentKind::Check, name: name.base() })?.as_check()
+    pub(crate) fn check(&self, name: &Name) -> Option<&Check> {
+        self.get(DocumentKind::Check, name)?.as_check()
     }
 
     /// What decides about these checks and ordered runbooks, and about lost hosts if there are any.
@@ -119,9 +115,9 @@ impl Catalog {
         let mut ladders = BTreeSet::new();
         loop {
             let before = names.len() + ladders.len();
-            for (Written { text, .. }, spec) in self.texts.values().zip(self.specs.values()) {
-                if let Spec::Check(check) = spec {
-                    if let ProbeSpec::Aggregate(all) = &check.probe
+            for Written { text, document, .. } in self.texts.values() {
+                if let Document::Check(check) = document {
+                    if let Probe::Aggregate(all) = &check.probe
                         && (loses_hosts
                             || names.contains(&all.check)
                             || names.contains(&check.name))
@@ -131,7 +127,7 @@ impl Catalog {
                     if names.contains(&check.name) {
                         names.extend(check.depends_on.iter().cloned());
                     }
-                } else if let Spec::Ladder(ladder) = spec {
+                } else if let Document::Ladder(ladder) = document {
                     let named: Vec<&Name> = self
                         .checks()
                         .map(|it| &it.name)
@@ -151,11 +147,11 @@ impl Catalog {
             }
         }
         let is_kept = |(key, one): &(&DocumentKey, &Written)| match as_runbook(&one.document) {
-            Some(runbook) => match runbook.on.spec() {
-                OnSpec::Check(check) => names.contains(check),
-                OnSpec::Ladder(ladder) => ladders.contains(ladder),
-                OnSpec::Peer(_) => loses_hosts || !ladders.is_empty(),
-                OnSpec::Operator => ordered.contains(&&runbook.name),
+            Some(runbook) => match &runbook.on {
+                On::Check(check) => names.contains(check),
+                On::Ladder(ladder) => ladders.contains(ladder),
+                On::Peer(_) => loses_hosts || !ladders.is_empty(),
+                On::Operator => ordered.contains(&&runbook.name),
             },
             None if key.kind == DocumentKind::Check => names.contains(&key.name),
             None if key.kind == DocumentKind::Ladder => ladders.contains(&key.name),
@@ -173,12 +169,8 @@ const fn as_runbook(document: &Document) -> Option<&Runbook> {
 }
 
 impl<'a> Slice<'a> {
-    pub(crate) fn specs(&self) -> impl Iterator<Item = &'a Spec> {
-        self.documents.iter().filter_map(|one| self.catalog.specs.get(&one.document.key()))
-    }
-
-    pub(crate) fn check_of(&self, one: &Written) -> Option<&'a CheckSpec> {
-        self.catalog.specs.get(&one.document.key())?.as_check()
+    pub(crate) fn documents(&self) -> impl Iterator<Item = &'a Document> {
+        self.documents.iter().map(|one| &one.document)
     }
 
     pub(crate) fn runbooks(&self) -> impl Iterator<Item = &'a Runbook> {
@@ -207,7 +199,7 @@ impl<'a> Slice<'a> {
     /// With `hurries`, a check with a longer interval than [`SLOW`] gets that one.
     pub(crate) fn player(&self, mesh: &Mesh, hurries: bool) -> Result<Player, String> {
         let source = |one: &Written| {
-            let is_slow = hurries && self.check_of(one).is_some_and(is_slow);
+            let is_slow = hurries && one.document.as_check().is_some_and(is_slow);
             let text = is_slow.then(|| hurried(&one.text)).flatten();
             Source {
                 file: one.document.key().to_string(),
@@ -228,7 +220,7 @@ impl<'a> Slice<'a> {
             let described = |name: &str| {
                 documents.iter().any(|one| matches!(&one.document, Document::Host(host) if host.name.as_str() == name))
             };
-            let named = documents.iter().filter_map(|one| host_of_job(self.check_of(one)?));
+            let named = documents.iter().filter_map(|one| host_of_job(one.document.as_check()?));
             let unknown = named.filter(|name| {
                 !described(name) && mesh.hosts.iter().all(|host| host.name.as_str() != *name)
             });
@@ -254,15 +246,15 @@ name = \"{name}\"
     }
 }
 
-pub(crate) fn host_of_job(check: &CheckSpec) -> Option<&str> {
-    let ProbeSpec::Job(JobSpec { jobs: Jobs::Job(job), .. }) = &check.probe else { return None };
+pub(crate) fn host_of_job(check: &Check) -> Option<&str> {
+    let Probe::Job(JobSpec { jobs: Jobs::Job(job), .. }) = &check.probe else { return None };
     job.labels.get("host").map(String::as_str)
 }
 
 /// A revision needs at least one document.
 const PLACEHOLDER: &str = "no-such-host";
 
-pub(crate) fn is_slow(check: &CheckSpec) -> bool {
+pub(crate) fn is_slow(check: &Check) -> bool {
     !check.is_judged_by_leader() && check.variants().any(|one| one.every > SLOW)
 }
 

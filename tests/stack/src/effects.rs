@@ -139,7 +139,7 @@ impl EffectRunner for VirtualEffects {
         log_now: &(dyn Fn() -> Timestamp + Send + Sync),
     ) -> Option<Input> {
         match output {
-            Output::RunCheck { check, .. } => Some(self.check(check).await),
+            Output::RunCheck { check, .. } => Some(self.check(*check).await),
             Output::Execute(order) => Some(self.execute(order, log_now).await),
             Output::TakeEvidence { incident, .. } => Some(self.evidence(incident).await),
             Output::Notify { message, .. } => Some(self.notify(message).await),

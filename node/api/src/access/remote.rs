@@ -109,7 +109,7 @@ impl RemoteOperator {
                 row["name"].as_str().unwrap_or_default()
             ));
             key.is_ok_and(|key| {
-                ledger.documents().specs().get(&key).is_some_and(|it| it.concerns(scope))
+                ledger.documents().documents().get(&key).is_some_and(|it| it.concerns(scope))
             })
         };
         let keep = |list: &mut Value, is_visible: &dyn Fn(&Value) -> bool| {
@@ -188,7 +188,7 @@ fn of_host(agent: &Agent, name: &str) -> Scope {
 fn reach(agent: &Agent, request: &Request, own: &Scope) -> Option<Scope> {
     let ledger = agent.ledger();
     let of_document = |key: &DocumentKey| {
-        let is_hidden = ledger.documents().specs().get(key).is_some_and(|it| !it.concerns(own));
+        let is_hidden = ledger.documents().documents().get(key).is_some_and(|it| !it.concerns(own));
         is_hidden.then_some(Scope::MESH)
     };
     match request {

@@ -3,7 +3,7 @@
 use crate::views::envelope::{Row, list};
 use protocol::{
     agent::Agent,
-    document::spec::ProbeSpec,
+    document::Probe,
     types::{alert::Alert, id::Labels, time::Timestamp},
 };
 use schemars::JsonSchema;
@@ -73,8 +73,8 @@ pub fn alert_rows(agent: &Agent, at: Timestamp) -> impl Iterator<Item = AlertRow
 fn checks_by(agent: &Agent, alert: &Alert) -> Vec<String> {
     let ledger = agent.ledger();
     let mut found = Vec::new();
-    for check in ledger.documents().check_specs() {
-        let ProbeSpec::Alert(probe) = &check.probe else { continue };
+    for check in ledger.documents().checks() {
+        let Probe::Alert(probe) = &check.probe else { continue };
         let hosts = ledger.roster().hosts().filter(|(_, member)| {
             check.selector.fits(&member.labels) && ledger.alert_fits(probe, alert, member)
         });

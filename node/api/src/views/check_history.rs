@@ -2,7 +2,7 @@
 
 use protocol::{
     agent::Agent,
-    document::spec::{CheckSpec, ProbeSpec},
+    document::{Check, Probe},
     history::{Excerpt, MetricExcerpt, Outage, Period, Reading, Times},
     ledger::{Ledger, statistics::DAYS_MAX},
     types::{
@@ -79,8 +79,8 @@ impl Availability {
 }
 
 /// Whether hosts run this check. Otherwise, its incidents are its only history.
-pub const fn is_recorded(check: &CheckSpec) -> bool {
-    !matches!(check.probe, ProbeSpec::Aggregate(_) | ProbeSpec::Job(_) | ProbeSpec::Alert(_))
+pub const fn is_recorded(check: &Check) -> bool {
+    !matches!(check.probe, Probe::Aggregate(_) | Probe::Job(_) | Probe::Alert(_))
 }
 
 /// The worst current verdict of a check and its items on a host.
@@ -93,7 +93,7 @@ pub fn verdict_of(agent: &Agent, peer: PeerId, check: &Name) -> Option<Verdict> 
 }
 
 /// The hosts that run a check, by name. Those on which it doesn't pass come first.
-pub fn hosts_running<'a>(agent: &'a Agent, check: &'a CheckSpec) -> Vec<(PeerId, &'a Member)> {
+pub fn hosts_running<'a>(agent: &'a Agent, check: &'a Check) -> Vec<(PeerId, &'a Member)> {
     let is_shared = check.from.is_some() || check.is_unbound();
     let hosts = agent.ledger().roster().selected(&check.selector).filter(|_| is_recorded(check));
     let mut hosts: Vec<_> = hosts

@@ -10,7 +10,7 @@ use protocol::{
         Metric,
         metric_model::{Expected, Seen, Side},
     },
-    document::spec::CheckSpec,
+    document::Check,
     types::{
         document_key::{DocumentKey, DocumentKind},
         id::Name,
@@ -94,7 +94,7 @@ pub struct ExpectedView {
 
 pub fn checks(agent: &Agent) -> Value {
     let (documents, labels) = (agent.ledger().documents(), agent.context().labels());
-    let row = |check: &CheckSpec| {
+    let row = |check: &Check| {
         let key = DocumentKey { kind: DocumentKind::Check, name: check.name.clone() };
         let here = check.selector.fits(&labels);
         let used = check.override_for(&labels).filter(|_| here);
@@ -113,13 +113,13 @@ pub fn checks(agent: &Agent) -> Value {
             revision: documents.origin(&key).unwrap_or(0),
         }
     };
-    list(documents.check_specs().map(row))
+    list(documents.checks().map(row))
 }
 
 /// One run of a check, with all details that help to write it. `expected` contains the models of
 /// its metrics and the values that they predict.
 pub fn of_run(
-    check: &CheckSpec,
+    check: &Check,
     host: &str,
     environment: &Environment,
     run: &CheckRun,

@@ -6,7 +6,7 @@ use protocol::{
     codec,
     document::{
         bundle::Source,
-        diff::changes,
+        diff,
         secret::Abridged,
         source_text::{Written, written},
     },
@@ -97,8 +97,7 @@ fn between(store: &DocumentStore, from: u64, to: u64) -> Option<Vec<DiffRow>> {
     let documents = |texts: &Texts| {
         texts.iter().map(|(key, one)| (key.clone(), one.document.clone())).collect()
     };
-    let changes =
-        changes(&documents(&before), &documents(&after), |key| !before[key].is_like(&after[key]));
+    let changes = diff::difference(&documents(&before), &documents(&after));
     let shown = changes.iter().map(|change| {
         let text = |texts: &Texts| texts.get(&change.key).map_or("", |one| &one.text).to_owned();
         let (old, new, title) = (text(&before), text(&after), change.key.to_string());
@@ -147,9 +146,10 @@ mod tests {
         let sealed = SealedValue { public_key: [1; 32], bytes: vec![2; 80] };
         let secret = Secret {
             name: protocol::types::id::Name::parse("key").unwrap(),
+            value: Some(protocol::document::secret::SharedValue(vec![3; 100])),
             recipients: [("web-1".to_owned(), sealed)].into(),
         };
-        let (secret, limits) = (secret.to_toml_with(&[3; 100]), "[limits]\nat_once = 3\n");
+        let (secret, limits) = (secret.to_toml(), "[limits]\nat_once = 3\n");
         let files = with_secrets_apart(Source {
             file: "f".to_owned(),
             text: format!("{limits}\n{secret}"),

@@ -3,13 +3,8 @@
 use super::{status::NO_NOTIFIER, time_zones::TimeZones};
 use protocol::{
     document::{
-        By, Document, HostFacts, Runbook, Selector,
-        bundle::Source,
-        command::Command,
-        parse::parse,
-        problem::nearest,
-        spec::{CheckSpec, CommandSpec, ProbeSpec, Spec},
-        validate::impossible_steps,
+        By, Check, Document, HostFacts, Probe, Runbook, Selector, bundle::Source, command::Command,
+        parse::parse, problem::nearest, spec::CommandSpec, validate::impossible_steps,
     },
     ledger::{Ledger, change_impact::touched, step_facts::check_step},
     types::{
@@ -43,7 +38,7 @@ pub(super) fn warnings(
     let agentless = after.values().filter_map(|document| {
         if let Document::AgentlessHost(host) = document { Some(host.labels.clone()) } else { None }
     });
-    let names = ledger.name_labels(after.values().any(|it| it.to_spec().selects_by_name()));
+    let names = ledger.name_labels(after.values().any(Document::selects_by_name));
     let members = ledger.roster().members().map(|(_, member)| {
         let mut labels = member.labels.clone();
         labels.extend(HostFacts::signed(after, &member.info().name).labels.clone());
@@ -63,7 +58,7 @@ pub(super) fn warnings(
             let place = format!("{}:{}", parsed.file, parsed.line);
             warnings.extend(missing.into_iter().map(|missing| format!("{place}: {missing}")));
         }
-        if let Spec::Check(check) = parsed.spec() {
+        if let Document::Check(check) = &parsed.document {
             let found = [exit_code_hint(check), missing_subject(ledger, check, after)];
             let place = format!("{}:{}: check \"{}\"", parsed.file, parsed.line, check.name);
             warnings
@@ -72,7 +67,7 @@ pub(super) fn warnings(
         if let Some(warning) = zones.warning(ledger, &parsed) {
             warnings.push(format!("{}:{}: {warning}", parsed.file, parsed.line));
         }
-        for (title, selector) in parsed.spec().host_selectors() {
+        for (title, selector) in parsed.document.host_selectors() {
             if let Some(problem) = mismatch(selector, &hosts) {
                 warnings.push(format!("{}:{}: {title} {problem}", parsed.file, parsed.line));
             }
@@ -108,8 +103,8 @@ const PLAIN_PROGRAMS: [&str; 23] = [
     "varnishadm",
 ];
 
-fn exit_code_hint(check: &CheckSpec) -> Option<String> {
-    let ProbeSpec::Command(CommandSpec { command, exit_codes: None, .. }) = &check.probe else {
+fn exit_code_hint(check: &Check) -> Option<String> {
+    let Probe::Command(CommandSpec { command, exit_codes: None, .. }) = &check.probe else {
         return None;
     };
     let words: Vec<&str> = match command {
@@ -133,7 +128,7 @@ fn exit_code_hint(check: &CheckSpec) -> Option<String> {
 
 fn missing_subject(
     ledger: &Ledger,
-    check: &CheckSpec,
+    check: &Check,
     after: &BTreeMap<DocumentKey, Document>,
 ) -> Option<String> {
     let host = check.subject()?;

@@ -20,7 +20,7 @@ use protocol::{
     ledger::{
         Ledger,
         change_impact::{ChangeImpact, touched},
-        documents::{Revision, specs::Draft},
+        documents::{Revision, texts::Draft},
     },
     types::{document_key::DocumentKey, time::Timestamp},
 };

@@ -164,7 +164,7 @@ impl FullStatus {
             outdated_runbooks: old_recipes::runbooks(agent),
             outdated_incidents: old_recipes::incidents(agent),
             lacks_recipes: old_recipes::lacks_new_ones(agent),
-            holds_starts: holds_starts(agent.ledger().documents().specs()),
+            holds_starts: holds_starts(agent.ledger().documents().documents()),
             single_points: agent.context().first_host_warnings(),
             holds: HoldRow::all(agent.ledger().package_holds(at)),
             standing_approvals: StandingApprovalRow::all(agent, at),

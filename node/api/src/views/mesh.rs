@@ -73,7 +73,7 @@ pub struct FullMeshView {
 impl FullMeshView {
     pub fn of(agent: &Agent, now: Now) -> Option<Self> {
         let (remote_operators, web_urls) =
-            (agent.ledger().remote_operators().clone(), agent.ledger().documents().web_urls());
+            (agent.ledger().remote_operators().clone(), agent.ledger().settings().web_urls.clone());
         let is_upgraded = !agent.ledger().format().is_outdated();
         let hosts = agent.raft_status().voters.keys().copied().chain([agent.info().id]);
         let entrance =
@@ -118,7 +118,7 @@ impl MeshView {
             now: agent.log_now(now),
             endorsed: mesh.endorsed.clone(),
             chain: mesh.trust.clone(),
-            web_url: agent.ledger().settings().web_url,
+            web_url: agent.ledger().settings().web_urls.first().cloned(),
             departed: mesh
                 .trust
                 .voters()

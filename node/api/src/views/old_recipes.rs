@@ -3,7 +3,7 @@
 use node_recipes::{Recipe, replacement::is_outdated, versions::new_versions};
 use protocol::{
     agent::Agent,
-    document::{Runbook, source_text::Written, spec::ProbeSpec},
+    document::{Probe, Runbook, source_text::Written},
     trigger::description::shortened,
     types::document_key::DocumentKey,
 };
@@ -31,11 +31,11 @@ pub fn incidents(agent: &Agent) -> Vec<String> {
 
 /// Whether a mesh with standing recipes could also have those of format 8.
 pub(super) fn lacks_new_ones(agent: &Agent) -> bool {
-    let (ledger, checks) = (agent.ledger(), || agent.ledger().documents().check_specs());
+    let (ledger, checks) = (agent.ledger(), || agent.ledger().documents().checks());
     !ledger.format().is_outdated()
         && !ledger.is_slice()
         && checks().any(|check| check.name.as_str() == "applications" && check.each.is_some())
-        && !checks().any(|check| matches!(check.probe, ProbeSpec::Program(_) | ProbeSpec::Work(_)))
+        && !checks().any(|check| matches!(check.probe, Probe::Program(_) | Probe::Work(_)))
 }
 
 pub fn incident_warning(incidents: &[String]) -> Option<String> {

@@ -258,7 +258,7 @@ pub(crate) fn peer(agent: &Agent, peer: PeerId, member: &Member, now: Now) -> Va
     });
     let open = ledger.open_incidents().filter(|incident| incident.peer == peer);
     let current = report.filter(|report| report.generation == member.info().generation);
-    let pending = ledger.documents_for(peer).check_specs().filter(|check| {
+    let pending = ledger.documents_for(peer).checks().filter(|check| {
         let state = current.and_then(|report| report.checks.get(&check.name));
         check.selector.fits(&member.labels)
             && !check.is_judged_by_leader()
@@ -269,7 +269,7 @@ pub(crate) fn peer(agent: &Agent, peer: PeerId, member: &Member, now: Now) -> Va
     let items = items.filter(|(name, state)| {
         state.verdict == Verdict::Unknown
             && name.item().is_some()
-            && ledger.documents().check_spec(&name.base()).is_some_and(|it| it.is_unbound())
+            && ledger.documents().check(&name.base()).is_some_and(|it| it.is_unbound())
     });
     let pending = pending.map(|check| &check.name).chain(items.map(|(name, _)| name));
     json!(PeerView {

@@ -2,11 +2,8 @@
 
 use protocol::{
     agent::Agent,
-    document::{
-        Document, HostFacts,
-        spec::{ProbeSpec, Spec, Specs},
-    },
-    ledger::{Ledger, documents::specs::Draft},
+    document::{Document, Documents, HostFacts, Probe},
+    ledger::{Ledger, documents::texts::Draft},
     trigger::description::shortened,
     types::{
         document_key::DocumentKey,
@@ -49,12 +46,12 @@ struct Protection<'a> {
 impl<'a> Protection<'a> {
     fn of(
         ledger: &Ledger,
-        specs: &'a Specs,
+        documents: &'a Documents,
         labels: &Labels,
         service: &str,
         reported: &BTreeSet<Name>,
     ) -> Self {
-        let watches = |spec: &Spec| {
+        let watches = |spec: &Document| {
             let Some(check) = spec.as_check().filter(|it| it.selector.fits(labels)) else {
                 return false;
             };
@@ -72,8 +69,8 @@ impl<'a> Protection<'a> {
             };
             is_about && name.is_some_and(|name| !ledger.ignores(labels, &name, check))
         };
-        let keys = |wanted: &dyn Fn(&Spec) -> bool| {
-            BTreeSet::from_iter(specs.iter().filter(|(_, it)| wanted(it)).map(|(key, _)| key))
+        let keys = |wanted: &dyn Fn(&Document) -> bool| {
+            BTreeSet::from_iter(documents.iter().filter(|(_, it)| wanted(it)).map(|(key, _)| key))
         };
         let checks = keys(&watches);
         let repairs = keys(&|spec| {
@@ -100,8 +97,8 @@ impl WatchedServices {
         let mut all = BTreeMap::<_, BTreeSet<Name>>::new();
         for (peer, _) in agent.ledger().roster().members().take(HOSTS_MAX) {
             for check in agent.view().report(peer).into_iter().flat_map(|it| it.checks.keys()) {
-                let Some(spec) = agent.ledger().documents().check_spec(check) else { continue };
-                let site = check.item().filter(|_| matches!(spec.probe, ProbeSpec::Site(_)));
+                let Some(spec) = agent.ledger().documents().check(check) else { continue };
+                let site = check.item().filter(|_| matches!(spec.probe, Probe::Site(_)));
                 let service =
                     site.map_or_else(|| agent.view().details(peer, check).service, str::to_owned);
                 if !service.is_empty() {
@@ -119,13 +116,19 @@ impl WatchedServices {
         for ((peer, service), reported) in &self.0 {
             let Some(member) = ledger.roster().member(*peer) else { continue };
             let host = member.info();
-            let with = |specs, documents: &BTreeMap<DocumentKey, Document>| {
+            let with = |documents| {
                 let mut labels = host.labels.clone();
                 labels.extend(HostFacts::signed(documents, &host.name).labels.clone());
-                Protection::of(ledger, specs, &names.added_to(&labels, member), service, reported)
+                Protection::of(
+                    ledger,
+                    documents,
+                    &names.added_to(&labels, member),
+                    service,
+                    reported,
+                )
             };
-            let before = with(ledger.documents().specs(), ledger.documents().documents());
-            let after = with(&draft.specs, &draft.documents);
+            let before = with(ledger.documents().documents());
+            let after = with(&draft.documents);
             let (gains, loses) = (after.beyond(&before), before.beyond(&after));
             if !gains.is_empty() || !loses.is_empty() {
                 let effect = Effect {

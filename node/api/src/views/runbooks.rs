@@ -3,7 +3,7 @@
 use crate::views::envelope::{Row, SCHEMA, list};
 use protocol::{
     agent::Agent,
-    document::{Runbook, Schedule, spec::OnSpec},
+    document::{On, Runbook, Schedule},
     explain::dry_run,
     types::{
         document_key::{DocumentKey, DocumentKind},
@@ -41,18 +41,18 @@ impl Row for RunbookRow {
 impl RunbookRow {
     pub fn of(agent: &Agent, runbook: &Runbook) -> Self {
         let ledger = agent.ledger();
-        let check = runbook.on.check().and_then(|check| ledger.documents().check_spec(check));
+        let check = runbook.on.check().and_then(|check| ledger.documents().check(check));
         let name = &runbook.name;
         let key = DocumentKey { kind: DocumentKind::Runbook, name: name.clone() };
         let uses_it = |plan: &Runbook| plan.name == *name;
         let open = ledger.open_incidents().filter(|one| one.plan.as_ref().is_some_and(uses_it));
         Self {
             name: name.clone(),
-            on: match runbook.on.spec() {
-                OnSpec::Check(check) => format!("check {check}"),
-                OnSpec::Peer(silence) => format!("host {}", silence.as_str()),
-                OnSpec::Ladder(ladder) => format!("ladder {ladder}"),
-                OnSpec::Operator => "operator".to_owned(),
+            on: match &runbook.on {
+                On::Check(check) => format!("check {check}"),
+                On::Peer(silence) => format!("host {}", silence.as_str()),
+                On::Ladder(ladder) => format!("ladder {ladder}"),
+                On::Operator => "operator".to_owned(),
             },
             mode: runbook.mode.as_str().to_owned(),
             steps: runbook.steps.iter().map(|step| step.name.clone()).collect(),
@@ -189,7 +189,7 @@ impl MaintenanceRow {
             row(name, "once".to_owned(), "order", Some(window.until), &window.reason)
                 .covering(agent, |peer, labels| window.is_for(peer, labels))
         });
-        let policy = ledger.settings().silences;
+        let policy = ledger.settings().silences.as_ref();
         let silences = ledger.whole().into_iter().flat_map(|whole| whole.silences().values());
         let silences = silences.map(|stored| &stored.silence);
         let silences = silences.filter(|silence| silence.ends_at > at).map(|silence| {

@@ -4,8 +4,7 @@ use super::envelope::{Row, list};
 use node_host::{checks, http_request::secrets_in_texts};
 use protocol::{
     document::{
-        Action, By, Document, Given, HostFacts, Notifier, Runbook, Step, Where,
-        spec::{ChannelSpec, CheckSpec, Spec},
+        Action, By, Channel, Check, Document, Given, HostFacts, Notifier, Runbook, Step, Where,
     },
     ledger::Ledger,
     types::{
@@ -102,14 +101,7 @@ pub fn unsealed_needs(
 ) -> BTreeMap<PeerId, BTreeMap<Name, DocumentKey>> {
     let mut all: BTreeMap<PeerId, BTreeMap<Name, DocumentKey>> = BTreeMap::new();
     for (key, document) in documents {
-        // Only a document that is not applied yet lacks its spec.
-        let current = ledger
-            .documents()
-            .specs()
-            .get(key)
-            .filter(|_| ledger.documents().documents().get(key) == Some(document));
-        let spec = current.cloned().unwrap_or_else(|| document.to_spec());
-        for (names, is_needed_by) in needs(&spec, documents) {
+        for (names, is_needed_by) in needs(document, documents) {
             let names: Vec<Name> = names.iter().filter_map(|name| Name::parse(name).ok()).collect();
             if names.is_empty() {
                 continue;
@@ -138,13 +130,13 @@ pub fn unsealed_needs(
 type IsNeededBy<'a> = Box<dyn Fn(&Labels, bool) -> bool + 'a>;
 
 fn needs<'a>(
-    document: &'a Spec,
+    document: &'a Document,
     documents: &'a Documents,
 ) -> Vec<(BTreeSet<String>, IsNeededBy<'a>)> {
     let voters = || -> IsNeededBy<'a> { Box::new(|_, may_vote| may_vote) };
     match document {
-        Spec::Check(check) => {
-            let of = |variant: &'a CheckSpec| -> (_, IsNeededBy<'a>) {
+        Document::Check(check) => {
+            let of = |variant: &'a Check| -> (_, IsNeededBy<'a>) {
                 let runs = move |labels: &Labels, _| {
                     check.selector.fits(labels) && std::ptr::eq(check.for_host(labels), variant)
                 };
@@ -152,7 +144,7 @@ fn needs<'a>(
             };
             check.variants().map(of).collect()
         }
-        Spec::Runbook(runbook) => {
+        Document::Runbook(runbook) => {
             let workers = |step: &'a Step| -> IsNeededBy<'a> {
                 match step.by {
                     By::Affected => Box::new(|labels, _| repairs(runbook, documents, labels)),
@@ -160,29 +152,31 @@ fn needs<'a>(
                     By::Leader => voters(),
                 }
             };
-            let needs = runbook.steps.iter().zip(&runbook.step_specs).map(|(step, spec)| {
-                (&of_step(step) | &secrets_in_texts(spec.client.proxy.iter()), workers(step))
+            let needs = runbook.steps.iter().map(|step| {
+                (&of_step(step) | &secrets_in_texts(step.client.proxy.iter()), workers(step))
             });
             needs.collect()
         }
-        Spec::Notifier(notifier) => {
+        Document::Notifier(notifier) => {
             vec![
                 (of_notifier(notifier), voters()),
                 (secrets_in_texts(notifier.client.proxy.iter()), voters()),
             ]
         }
-        Spec::Stream(stream) => {
+        Document::Stream(stream) => {
             let names = stream.login.iter().map(|(_, login)| login.password.to_string());
             vec![(names.collect(), voters())]
         }
-        Spec::Mesh(mesh) => vec![(secrets_in_texts(mesh.check_in_client.proxy.iter()), voters())],
-        Spec::Limits(_)
-        | Spec::Remove(_)
-        | Spec::Ladder(_)
-        | Spec::Maintenance(_)
-        | Spec::AgentlessHost(_)
-        | Spec::Host(_)
-        | Spec::Secret(_) => Vec::new(),
+        Document::Mesh(mesh) => {
+            vec![(secrets_in_texts(mesh.check_in_client.proxy.iter()), voters())]
+        }
+        Document::Limits(_)
+        | Document::Remove(_)
+        | Document::Ladder(_)
+        | Document::Maintenance(_)
+        | Document::AgentlessHost(_)
+        | Document::Host(_)
+        | Document::Secret(_) => Vec::new(),
     }
 }
 
@@ -211,20 +205,20 @@ pub fn of_notifier(notifier: &Notifier) -> BTreeSet<String> {
         if let Where::Secret(name) = value { Some(name) } else { None }
     }
     let mut texts: Vec<String> = notifier.body.iter().map(|body| body.as_str().into()).collect();
-    let channel = notifier.channel.spec();
-    let names = match &channel {
-        ChannelSpec::Slack { url } => vec![named(url)],
-        ChannelSpec::PagerDuty { url, routing_key, .. } => vec![named(url), Some(*routing_key)],
-        ChannelSpec::Ntfy { url, token, .. } => vec![named(url), token.as_ref()],
-        ChannelSpec::Mail(mail) => vec![mail.login.as_ref().map(|login| &login.password)],
-        ChannelSpec::Webhook(request) => {
+    let channel = &notifier.channel;
+    let names = match channel {
+        Channel::Slack { url } => vec![named(url)],
+        Channel::PagerDuty { url, routing_key, .. } => vec![named(url), Some(routing_key)],
+        Channel::Ntfy { url, token, .. } => vec![named(url), token.as_ref()],
+        Channel::Mail(mail) => vec![mail.login.as_ref().map(|login| &login.password)],
+        Channel::Webhook(request) => {
             texts.extend(request.headers.values().cloned());
             vec![named(&request.url), request.secret.as_ref()]
         }
-        ChannelSpec::Service(to) => {
+        Channel::Service(to) => {
             vec![named(&to.url), to.token.as_ref(), to.recipient.as_ref().and_then(named)]
         }
-        ChannelSpec::Command { .. } | ChannelSpec::Route(_) => Vec::new(),
+        Channel::Command { .. } | Channel::Route(_) => Vec::new(),
     };
     names.into_iter().flatten().map(Name::to_string).chain(secrets_in_texts(texts.iter())).collect()
 }

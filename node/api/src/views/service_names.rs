@@ -3,7 +3,7 @@
 use super::services::{ServiceRow, on_host};
 use protocol::{
     agent::Agent,
-    document::spec::ProbeSpec,
+    document::Probe,
     ledger::incident::Incident,
     types::{
         id::{Name, PeerId},
@@ -19,13 +19,12 @@ pub fn main_checks(agent: &Agent, peer: PeerId) -> BTreeSet<Name> {
 
 /// The service or the site that a check of a host is about.
 fn service_of_check(agent: &Agent, peer: PeerId, check: &Name) -> Option<String> {
-    let spec = agent.ledger().documents().check_spec(&check.base())?;
+    let spec = agent.ledger().documents().check(&check.base())?;
     let own = agent.view().details(peer, check).service;
-    if matches!(spec.probe, ProbeSpec::Site(_)) {
+    if matches!(spec.probe, Probe::Site(_)) {
         check.item().map(str::to_owned)
     } else if own.is_empty() {
-        (matches!(spec.probe, ProbeSpec::Http(_)) && spec.service.is_none())
-            .then(|| check.to_string())
+        (matches!(spec.probe, Probe::Http(_)) && spec.service.is_none()).then(|| check.to_string())
     } else {
         Some(own)
     }

@@ -2,12 +2,10 @@
 
 use protocol::{
     document::{
-        Document, HostFacts, Runbook,
-        bundle::Source,
-        parse::parse,
-        spec::{CheckSpec, ProbeSpec, ServiceName, Spec, Specs},
+        Check, Document, Documents, HostFacts, Probe, Runbook, bundle::Source, parse::parse,
+        spec::ServiceName,
     },
-    ledger::{Ledger, documents::specs::Draft},
+    ledger::{Ledger, documents::texts::Draft},
     trigger::description::shortened,
     types::document_key::{DocumentKey, DocumentKind},
 };
@@ -16,15 +14,15 @@ use std::collections::BTreeSet;
 pub(super) const HELD_STARTS: &str = "with [limits], hosts start no crashed service without a quorum: add starts_without_quorum = true there to allow that";
 
 /// Whether there are starts that `[limits]` holds back without a quorum.
-pub(super) fn holds_starts(specs: &Specs) -> bool {
-    specs.values().filter_map(Spec::as_limits).any(|limits| !limits.starts_without_quorum)
-        && specs.values().filter_map(Spec::as_runbook).any(|it| it.starts_after_a_crash())
+pub(super) fn holds_starts(documents: &Documents) -> bool {
+    documents.values().filter_map(Document::as_limits).any(|limits| !limits.starts_without_quorum)
+        && documents.values().filter_map(Document::as_runbook).any(|it| it.starts_after_a_crash())
 }
 
 pub(super) fn warnings(ledger: &Ledger, sources: &[Source], after: &Draft) -> Vec<String> {
     let mut warnings = Vec::from_iter(stopping_checks(ledger, after));
     let starts = |one: &Document| matches!(one, Document::Runbook(it) if it.starts_after_a_crash());
-    if holds_starts(&after.specs) && !holds_starts(ledger.documents().specs()) {
+    if holds_starts(&after.documents) && !holds_starts(ledger.documents().documents()) {
         warnings.push(HELD_STARTS.to_owned());
     }
     for parsed in sources.iter().filter_map(|source| parse(source).ok()).flatten() {
@@ -48,7 +46,7 @@ pub(super) fn warnings(ledger: &Ledger, sources: &[Source], after: &Draft) -> Ve
                 ));
             }
             // With `service`, the check of the unit goes first, and mutes this one.
-            let is_muted = check.service.is_some() && !matches!(check.probe, ProbeSpec::Unit(_));
+            let is_muted = check.service.is_some() && !matches!(check.probe, Probe::Unit(_));
             if !is_muted
                 && let Some((other, _)) = rivals(runbook, &unit, after).find(|(other, theirs)| {
                     other.selector.overlaps(&runbook.selector)
@@ -65,9 +63,9 @@ pub(super) fn warnings(ledger: &Ledger, sources: &[Source], after: &Draft) -> Ve
     warnings
 }
 
-fn check_of<'a>(runbook: &Runbook, after: &'a Draft) -> Option<&'a CheckSpec> {
+fn check_of<'a>(runbook: &Runbook, after: &'a Draft) -> Option<&'a Check> {
     let key = DocumentKey { kind: DocumentKind::Check, name: runbook.on.check()?.clone() };
-    after.specs.get(&key).and_then(|spec| Spec::as_check(spec))
+    after.documents.get(&key).and_then(Document::as_check)
 }
 
 /// The units that its steps start with `systemctl`, without asking.
@@ -92,11 +90,11 @@ fn rivals<'a>(
     runbook: &'a Runbook,
     unit: &'a str,
     after: &'a Draft,
-) -> impl Iterator<Item = (&'a Runbook, &'a CheckSpec)> {
+) -> impl Iterator<Item = (&'a Runbook, &'a Check)> {
     after.documents.values().filter_map(move |document| {
         let Document::Runbook(other) = document else { return None };
         let check = check_of(other, after).filter(|_| other.on.check() != runbook.on.check())?;
-        let ProbeSpec::Unit(probe) = &check.probe else { return None };
+        let Probe::Unit(probe) = &check.probe else { return None };
         let covers = check.items().map_or_else(
             || ServiceName::unit(&probe.name).as_str() == unit,
             |items| items.covers(unit),
@@ -117,7 +115,7 @@ fn stopping_checks(ledger: &Ledger, after: &Draft) -> Option<String> {
         if labels == member.labels {
             continue;
         }
-        let checks = after.specs.values().filter_map(|spec| Spec::as_check(spec));
+        let checks = after.documents.values().filter_map(Document::as_check);
         let stopping =
             checks.filter(|it| it.selector.fits(&member.labels) && !it.selector.fits(&labels));
         lost.extend(stopping.map(|check| format!("{} on {name}", check.name)));

@@ -2,7 +2,7 @@
 
 use protocol::{
     agent::Agent,
-    document::spec::ProbeSpec,
+    document::Probe,
     types::{
         health_report::CheckState,
         id::{Name, PeerId},
@@ -101,14 +101,14 @@ pub(super) fn on_host(agent: &Agent, peer: PeerId) -> BTreeMap<(bool, String), S
         agent.ledger().roster().is_running(peer) && agent.view().is_alive(peer) != Some(false);
     let mut all = BTreeMap::<_, Seen<'_>>::new();
     for (check, state) in agent.view().report(peer).into_iter().flat_map(|report| &report.checks) {
-        let Some(spec) = agent.ledger().documents().check_spec(&check.base()) else { continue };
+        let Some(spec) = agent.ledger().documents().check(&check.base()) else { continue };
         let details = agent.view().details(peer, check);
         let (key, status) = match (&spec.probe, details.status) {
-            (ProbeSpec::Site(_), Some(status)) => {
+            (Probe::Site(_), Some(status)) => {
                 ((true, check.item().unwrap_or(check.as_str()).to_owned()), Some(status))
             }
             (_, Some(status)) => ((false, details.service), Some(status)),
-            (ProbeSpec::Http(_), None) if spec.service.is_none() && !spec.is_unbound() => {
+            (Probe::Http(_), None) if spec.service.is_none() && !spec.is_unbound() => {
                 let status = match state.verdict {
                     Verdict::Pass | Verdict::Warn => Some(ServiceStatus::Serving),
                     Verdict::Fail => Some(ServiceStatus::AnswersWrongly),
@@ -118,7 +118,7 @@ pub(super) fn on_host(agent: &Agent, peer: PeerId) -> BTreeMap<(bool, String), S
             }
             (_, None) => continue,
         };
-        let asks_server = matches!(spec.probe, ProbeSpec::Http(_) | ProbeSpec::Tcp(_));
+        let asks_server = matches!(spec.probe, Probe::Http(_) | Probe::Tcp(_));
         let (status, project, is_system) =
             (status.filter(|_| is_up), details.project, details.is_system);
         let seen = Seen { peer, check, state, status, asks_server, project, is_system };

@@ -2,11 +2,7 @@
 
 use protocol::{
     agent::Agent,
-    document::{
-        Jobs,
-        parse::part::Parsed,
-        spec::{JobSpec, ProbeSpec},
-    },
+    document::{Jobs, Probe, parse::part::Parsed, spec::JobSpec},
     ledger::Ledger,
     types::{
         health_report::TIME_ZONE,
@@ -28,8 +24,8 @@ impl TimeZones {
     }
 
     pub(super) fn warning(&self, ledger: &Ledger, parsed: &Parsed) -> Option<String> {
-        let check = parsed.spec().as_check()?;
-        let ProbeSpec::Job(JobSpec { jobs: Jobs::Job(job), .. }) = &check.probe else {
+        let check = parsed.document.as_check()?;
+        let Probe::Job(JobSpec { jobs: Jobs::Job(job), .. }) = &check.probe else {
             return None;
         };
         if parsed.has_time_zone() {

@@ -15,7 +15,7 @@ use node_host::{
 };
 use protocol::{
     agent::{self, Observation, service_steps::warn_of_crashes},
-    document::spec::{CheckSpec, ProbeSpec, ServiceName},
+    document::{Check, Probe, spec::ServiceName},
     ledger::incident::{Incident, Subject},
     record::Trigger,
     types::{
@@ -45,13 +45,12 @@ const PORTS_MAX: usize = 8;
 const FAILURES_MAX: usize = 1_024;
 
 /// `None` for a check that is about neither a service nor a disk.
-pub(super) fn symptom(check: &CheckSpec, details: &CheckDetails, summary: &str) -> Option<Symptom> {
+pub(super) fn symptom(check: &Check, details: &CheckDetails, summary: &str) -> Option<Symptom> {
     let service = match check.watched_service() {
         Some(ServiceName::Unit(name) | ServiceName::Container(name)) => Some(name),
         None => Some(details.service.clone()).filter(|name| !name.is_empty()),
     };
-    let disk =
-        if let ProbeSpec::Disk(disk) = &check.probe { Some(disk.path.clone()) } else { None };
+    let disk = if let Probe::Disk(disk) = &check.probe { Some(disk.path.clone()) } else { None };
     let (check, summary) = (check.name.to_string(), summary.to_owned());
     let hangs = details.hangs
         || matches!(details.status, Some(ServiceStatus::Frozen | ServiceStatus::Busy));
@@ -65,7 +64,7 @@ pub(super) fn symptom(check: &CheckSpec, details: &CheckDetails, summary: &str) 
     })
 }
 
-pub(crate) async fn annotate(daemon: &Arc<Daemon>, check: &CheckSpec, judged: &mut Judged) {
+pub(crate) async fn annotate(daemon: &Arc<Daemon>, check: &Check, judged: &mut Judged) {
     let Some(symptom) = symptom(check, &judged.details, &judged.run.summary)
         .or_else(|| of_removed_site(check))
         .filter(|_| check.items().is_none())
@@ -98,11 +97,11 @@ pub(crate) async fn annotate(daemon: &Arc<Daemon>, check: &CheckSpec, judged: &m
     }
 }
 
-fn of_removed_site(check: &CheckSpec) -> Option<Symptom> {
-    matches!(check.probe, ProbeSpec::Site(_)).then(Symptom::default)
+fn of_removed_site(check: &Check) -> Option<Symptom> {
+    matches!(check.probe, Probe::Site(_)).then(Symptom::default)
 }
 
-async fn add_cause(daemon: &Arc<Daemon>, check: &CheckSpec, symptom: Symptom, judged: &mut Judged) {
+async fn add_cause(daemon: &Arc<Daemon>, check: &Check, symptom: Symptom, judged: &mut Judged) {
     let (known, searches) =
         (&daemon.checks.investigated.checks, &daemon.checks.investigated.searches);
     let (Judged { run, details, observation, .. }, services) =
@@ -215,7 +214,7 @@ async fn add_ports(daemon: &Daemon, symptom: &Symptom, details: &mut CheckDetail
         daemon.host.changes.ports_of(service).await.into_iter().take(PORTS_MAX).collect();
 }
 
-fn has_failed_before(daemon: &Daemon, check: &CheckSpec) -> bool {
+fn has_failed_before(daemon: &Daemon, check: &Check) -> bool {
     daemon
         .agent()
         .view()
@@ -224,11 +223,7 @@ fn has_failed_before(daemon: &Daemon, check: &CheckSpec) -> bool {
 }
 
 /// `None` if the check has no open incident.
-fn of_incident<T>(
-    daemon: &Daemon,
-    check: &CheckSpec,
-    read: impl FnOnce(&Incident) -> T,
-) -> Option<T> {
+fn of_incident<T>(daemon: &Daemon, check: &Check, read: impl FnOnce(&Incident) -> T) -> Option<T> {
     let agent = daemon.agent();
     let latest =
         agent.ledger().incidents.latest_about(daemon.me, Subject::Check(check.name.clone()));

@@ -1,6 +1,6 @@
 //! Carries out `hearten undo`. Root on this host decides, so it needs neither an incident nor a quorum.
 
-use super::restoration::{Check, Restoration};
+use super::restoration::{CheckCall, Restoration};
 use crate::{context::Daemon, steps::step_error::StepError};
 use node_api::{Exit, Failure};
 use node_host::{
@@ -65,7 +65,7 @@ pub(crate) async fn run(
 }
 
 /// A failing check that involves one of these services, with all that it involves.
-fn failure_of(daemon: &Daemon, services: &[String]) -> Option<(Check, Vec<String>)> {
+fn failure_of(daemon: &Daemon, services: &[String]) -> Option<(CheckCall, Vec<String>)> {
     let known = daemon.checks.investigated.checks.lock().clone();
     let mut failing = known
         .into_iter()

@@ -16,7 +16,7 @@ use node_host::{
 };
 use protocol::{
     agent::output::Variables,
-    document::spec::{CheckSpec, ProbeSpec},
+    document::{Check, Probe},
     types::verdict::Verdict,
 };
 use protocol_watch::{Decision, Harm, Proof, Recovery};
@@ -35,7 +35,7 @@ const CURE_SHOWS_WITHIN: Duration = Duration::from_secs(120);
 /// The output of a step names so many paths.
 const NAMED_MAX: usize = 12;
 
-pub(super) type Check = (CheckSpec, Variables);
+pub(super) type CheckCall = (Check, Variables);
 
 pub(super) struct Restoration<'a> {
     pub(super) daemon: &'a Daemon,
@@ -45,7 +45,7 @@ pub(super) struct Restoration<'a> {
     /// A service comes before those that it uses.
     pub(super) involved: Vec<String>,
     /// The check that fails. Without one, it is enough that no other one begins to fail.
-    pub(super) check: Option<&'a Check>,
+    pub(super) check: Option<&'a CheckCall>,
 }
 
 fn paths_of(all: &[Undo]) -> String {
@@ -114,7 +114,7 @@ impl Restoration<'_> {
         &self,
         restored: &mut Vec<Undo>,
         edited_at: Option<SystemTime>,
-        others: &[Check],
+        others: &[CheckCall],
     ) -> Result<String, String> {
         let (changes, facts) = (&self.daemon.host.changes, &self.daemon.host.facts);
         let (first, rest): (Vec<Undo>, Vec<Undo>) =
@@ -162,7 +162,7 @@ impl Restoration<'_> {
         &self,
         restored: &[Undo],
         edited_at: Option<SystemTime>,
-        others: &[Check],
+        others: &[CheckCall],
         mut proof: Proof,
     ) -> Result<String, String> {
         let (daemon, facts, began) = (self.daemon, &self.daemon.host.facts, uptime());
@@ -228,15 +228,15 @@ async fn withdraw_offer(daemon: &Daemon, undo: Vec<Undo>) {
 /// The other checks of services that pass now. The watcher follows their `work` meanwhile.
 ///
 /// It runs them again, because their latest results may be from before another undo, or another edit.
-async fn passing_checks(daemon: &Daemon, own: Option<&CheckSpec>) -> Vec<Check> {
+async fn passing_checks(daemon: &Daemon, own: Option<&Check>) -> Vec<CheckCall> {
     let all = checks_that_have_passed(daemon, own);
     daemon.host.facts.forget();
     let found = harms(daemon, own, &all).await;
     all.into_iter().zip(found).filter(|(_, harm)| harm.is_none()).map(|(check, _)| check).collect()
 }
 
-fn checks_that_have_passed(daemon: &Daemon, own: Option<&CheckSpec>) -> Vec<Check> {
-    use ProbeSpec::{Command, Container, Dns, Http, Listener, Process, Program, Site, Tcp, Unit};
+fn checks_that_have_passed(daemon: &Daemon, own: Option<&Check>) -> Vec<CheckCall> {
+    use Probe::{Command, Container, Dns, Http, Listener, Process, Program, Site, Tcp, Unit};
     let mut names = {
         let mut cured = daemon.checks.investigated.cured.lock();
         cured.retain(|_, at| at.elapsed() < CURE_SHOWS_WITHIN);
@@ -266,13 +266,13 @@ fn checks_that_have_passed(daemon: &Daemon, own: Option<&CheckSpec>) -> Vec<Chec
 }
 
 /// Runs these checks, and has a sentence for each one that no longer passes.
-async fn harms(daemon: &Daemon, own: Option<&CheckSpec>, checks: &[Check]) -> Vec<Option<String>> {
-    let harm = |(check, variables): Check| async move {
+async fn harms(daemon: &Daemon, own: Option<&Check>, checks: &[CheckCall]) -> Vec<Option<String>> {
+    let harm = |(check, variables): CheckCall| async move {
         let Judged { run, details, .. } =
             Box::pin(check_runner::judge(daemon, &check, variables)).await;
         // One site must not return at the cost of another. A job or a session may end at any time.
         let is_gone = details.is_absent
-            && own.into_iter().chain([&check]).all(|it| matches!(it.probe, ProbeSpec::Site(_)));
+            && own.into_iter().chain([&check]).all(|it| matches!(it.probe, Probe::Site(_)));
         (run.verdict == Verdict::Fail || details.is_starting || details.is_stopped() || is_gone)
             .then(|| format!("check \"{}\" no longer passed: {}", check.name, run.summary))
     };

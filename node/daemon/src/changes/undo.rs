@@ -2,7 +2,7 @@
 
 use super::{
     diagnoses,
-    restoration::{CHECK_EVERY, Check, Restoration},
+    restoration::{CHECK_EVERY, CheckCall, Restoration},
 };
 use crate::{checks::check_runner, context::Daemon, steps::step_error::StepError};
 use node_host::{changes::Explanation, checks::Judged};
@@ -20,7 +20,7 @@ const WAIT_PARTS: u32 = 4;
 /// start shows whether the undo is still needed.
 pub(crate) async fn verdict_after_start(
     daemon: &Daemon,
-    (check, variables): &Check,
+    (check, variables): &CheckCall,
     step_timeout: Duration,
 ) -> Verdict {
     let (facts, deadline) = (&daemon.host.facts, Instant::now() + step_timeout / WAIT_PARTS);
@@ -44,7 +44,7 @@ pub(crate) async fn run(
     daemon: &Daemon,
     incident: IncidentId,
     approved: Option<String>,
-    check: &Check,
+    check: &CheckCall,
 ) -> Result<String, StepError> {
     let changes = &daemon.host.changes;
     let approved = approved

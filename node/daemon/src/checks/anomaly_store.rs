@@ -7,7 +7,7 @@ use node_host::checks::CheckRun;
 use parking_lot::{Mutex, MutexGuard};
 use protocol::{
     anomaly::CheckModels,
-    document::spec::CheckSpec,
+    document::Check,
     types::{id::Name, time::Timestamp},
 };
 use std::{
@@ -31,7 +31,7 @@ pub(crate) async fn keep(saver: StateSaver, agent: SharedAgent, models: SharedMo
     let current = || {
         let checks: BTreeSet<Name> = {
             let agent = agent.lock();
-            let checks = agent.ledger().documents().check_specs().flat_map(CheckSpec::variants);
+            let checks = agent.ledger().documents().checks().flat_map(Check::variants);
             let asking = checks.filter(|check| check.unusual.is_some() || check.ahead.is_some());
             asking.map(|check| check.name.clone()).collect()
         };
@@ -53,7 +53,7 @@ impl SharedModels {
     }
 
     /// The ranges that are usual now, for the metrics whose models have learned enough.
-    pub(crate) fn usual(&self, check: &CheckSpec, at: Timestamp) -> BTreeMap<String, (f64, f64)> {
+    pub(crate) fn usual(&self, check: &Check, at: Timestamp) -> BTreeMap<String, (f64, f64)> {
         let models = self.lock();
         let ready = models
             .expectations(check, at)
@@ -63,7 +63,7 @@ impl SharedModels {
     }
 
     /// Adjusts the result of a check run according to the usual values, and learns from it.
-    pub(crate) fn judge(&self, check: &CheckSpec, run: &mut CheckRun, at: Timestamp) {
+    pub(crate) fn judge(&self, check: &Check, run: &mut CheckRun, at: Timestamp) {
         let judged = self.lock().judge(check, (run.verdict, &run.summary), &run.data, at);
         (run.verdict, run.summary) = judged;
     }

@@ -10,7 +10,7 @@ use node_host::{
 };
 use protocol::{
     agent::{Input, Observation, output::Variables},
-    document::spec::{CheckSpec, ProbeSpec},
+    document::{Check, Probe},
     record::Trigger,
     service::Launch,
     types::{id::Name, report::CheckDetails, verdict::Verdict},
@@ -28,7 +28,7 @@ const TIDY_EVERY: Duration = Duration::from_secs(60);
 /// Returns `None` if the agent stops.
 pub(crate) async fn run_scheduled(
     daemon: &std::sync::Arc<Daemon>,
-    check: CheckSpec,
+    check: Check,
     variables: Variables,
 ) -> Option<Input> {
     if runs_program(&check.probe) {
@@ -71,19 +71,19 @@ pub(crate) async fn run_scheduled(
 /// Runs a check with the secrets that it names.
 pub(crate) async fn run(
     daemon: &Daemon,
-    check: &CheckSpec,
+    check: &Check,
     variables: Variables,
 ) -> (CheckRun, Option<Observation>) {
     let judged = judge(daemon, check, variables).await;
     (judged.run, judged.observation)
 }
 
-pub(crate) async fn judge(daemon: &Daemon, check: &CheckSpec, mut variables: Variables) -> Judged {
+pub(crate) async fn judge(daemon: &Daemon, check: &Check, mut variables: Variables) -> Judged {
     crate::steps::local_pause::tell_checks(daemon);
     crate::changes::backends::follow_clients(daemon, &check.name);
-    if matches!(check.probe, ProbeSpec::Site(_)) {
+    if matches!(check.probe, Probe::Site(_)) {
         let agent = daemon.agent();
-        checks::site::expect_sites_of(&daemon.host.facts, agent.ledger().documents().check_specs());
+        checks::site::expect_sites_of(&daemon.host.facts, agent.ledger().documents().checks());
     }
     if let Err(why) = add_secrets(&daemon.host.secrets, check, &mut variables) {
         return (CheckRun::new(Verdict::Unknown, why), None).into();
@@ -111,11 +111,7 @@ pub(crate) fn launch_for(daemon: &Daemon, check: &Name) -> Option<Launch> {
     Launch::of(check, documents.runbook_for(&failure, &labels)?)
 }
 
-fn add_secrets(
-    secrets: &Secrets,
-    check: &CheckSpec,
-    variables: &mut Variables,
-) -> Result<(), String> {
+fn add_secrets(secrets: &Secrets, check: &Check, variables: &mut Variables) -> Result<(), String> {
     let host = variables.get("HEARTEN_HOST").cloned().unwrap_or_default();
     for named in checks::secrets_of(&check.probe) {
         let missing = |why: &dyn std::fmt::Display| format!("secret \"{named}\": {why}");

@@ -26,7 +26,7 @@ use node_recipes::{HostReport, Recipe, Trial, findings};
 use protocol::{
     agent::Observation,
     codec,
-    document::spec::CheckSpec,
+    document::Check,
     history::Period,
     types::{id::PeerId, verdict::Verdict},
 };
@@ -117,9 +117,9 @@ impl Discovery {
         Ok(HostReport { inventory, trials: trials.concat().await })
     }
 
-    async fn try_out(&self, finding: String, checks: Vec<CheckSpec>) -> Vec<Trial> {
+    async fn try_out(&self, finding: String, checks: Vec<Check>) -> Vec<Trial> {
         let mut trials = Vec::new();
-        let environment = |check: &CheckSpec| {
+        let environment = |check: &Check| {
             let item = check.name.item().map(|item| ("HEARTEN_ITEM".to_owned(), item.to_owned()));
             Environment::from(BTreeMap::from_iter(item))
         };

@@ -10,7 +10,7 @@ use node_api::{
 use node_host::{checks::CheckRun, environment::Environment};
 use protocol::{
     agent::{Observation, checks::manual_run::ManualRunError, output::Variables},
-    document::spec::{CheckSpec, ProbeSpec},
+    document::{Check, Probe},
     record::check_request::SignedCheckRequest,
     trigger::description::shortened,
     types::{id::Name, operators::Scope, verdict::Verdict},
@@ -64,8 +64,8 @@ pub(crate) async fn run_here(daemon: &Daemon, name: &Name) -> Answer {
         .agent()
         .ledger()
         .documents()
-        .check_spec(name)
-        .is_some_and(|check| matches!(check.probe, ProbeSpec::Aggregate(_)))
+        .check(name)
+        .is_some_and(|check| matches!(check.probe, Probe::Aggregate(_)))
     {
         daemon.need_whole_ledger().await?;
         daemon.cluster.health.refresh().await;
@@ -115,7 +115,7 @@ pub(crate) async fn run_here(daemon: &Daemon, name: &Name) -> Answer {
 }
 
 /// A check with a pattern gets the verdict of its worst item, because its own run only lists them.
-async fn run_with_items(daemon: &Daemon, check: &CheckSpec, variables: Variables) -> CheckRun {
+async fn run_with_items(daemon: &Daemon, check: &Check, variables: Variables) -> CheckRun {
     let (listing, observed) = check_runner::judge(daemon, check, variables).await.without_grace();
     let Some(Observation::Items(items)) = observed.filter(|_| listing.verdict == Verdict::Pass)
     else {

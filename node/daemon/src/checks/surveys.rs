@@ -13,7 +13,7 @@ use node_host::{
     survey::{self, Survey},
 };
 use protocol::{
-    document::spec::ProbeSpec,
+    document::Probe,
     types::{
         id::{Name, PeerId},
         numbered::Numbered,
@@ -31,7 +31,7 @@ pub(crate) async fn own(daemon: &Daemon, request: &SurveyRequest) -> Result<Surv
     let _turn = daemon.checks.discovery.survey_turn.lock().await;
     let checks: Vec<_> = {
         let agent = daemon.agent();
-        let (all, labels) = (agent.ledger().documents().check_specs(), agent.context().labels());
+        let (all, labels) = (agent.ledger().documents().checks(), agent.context().labels());
         all.filter(|check| check.selector.fits(&labels)).cloned().collect()
     };
     let mut changes = daemon.host.changes.timeline().await?;
@@ -76,13 +76,7 @@ async fn ask(daemon: &Daemon, peer: PeerId, request: SurveyRequest) -> Result<Su
 
 /// Returns the gaps of this host, if the mesh has a `work` check.
 pub(crate) async fn for_status(daemon: &Arc<Daemon>) -> Vec<UnwatchedRow> {
-    if !daemon
-        .agent()
-        .ledger()
-        .documents()
-        .check_specs()
-        .any(|it| matches!(it.probe, ProbeSpec::Work(_)))
-    {
+    if !daemon.agent().ledger().documents().checks().any(|it| matches!(it.probe, Probe::Work(_))) {
         return Vec::new();
     }
     let (name, asked) = (daemon.agent().info().name.to_string(), Arc::clone(daemon));

@@ -302,8 +302,8 @@ async fn missing_secrets(daemon: &Daemon, query: &Query) -> Vec<MissingSecret> {
     let ledger = ledger();
     let bundle = Bundle::new([0; 32], ledger.documents().revision() + 1, sources.clone());
     let reading = Arc::clone(&ledger);
-    match tokio::task::spawn_blocking(move || reading.read_documents(&bundle)).await {
-        Ok(Ok(after)) => survey.missing(ledger, Some(&after), is_up).await,
+    match tokio::task::spawn_blocking(move || reading.draft(&bundle)).await {
+        Ok(Ok(after)) => survey.missing(ledger, Some(&after.documents), is_up).await,
         // The preview reports why.
         Ok(Err(_)) | Err(_) => Vec::new(),
     }

@@ -25,7 +25,7 @@ pub(crate) fn tell_voters(daemon: &Arc<Daemon>) {
 
 /// Any member can claim that an invitation is open. So only an operator's `web_url` makes this host serve phones.
 pub(crate) fn open_if_listed(daemon: &Daemon) -> Result<(), String> {
-    let urls = daemon.agent().ledger().documents().web_urls();
+    let urls = daemon.agent().ledger().settings().web_urls.clone();
     let own = daemon.agent().context().entrance_of(daemon.me);
     let listed = own.map(|at| at.ip()).filter(|ip| urls.contains(&url_of(*ip)));
     let ip = listed.filter(|ip| !ip.is_loopback()).ok_or("web_url has no address of this host")?;

@@ -126,7 +126,7 @@ pub(crate) async fn of_check(
         let agent = daemon.agent();
         let unknown =
             || Failure::not_found(ManualRunError::Unknown { check: name.clone() }.to_string());
-        let check = agent.ledger().documents().check_spec(&name).ok_or_else(unknown)?;
+        let check = agent.ledger().documents().check(&name).ok_or_else(unknown)?;
         if !check_history::is_recorded(check) {
             return Err(Failure::not_found(format!(
                 "no host runs check \"{name}\", so only `hearten incident list` has its history"

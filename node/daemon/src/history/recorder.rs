@@ -7,7 +7,7 @@ use node_disk::blocking::run_blocking;
 use node_host::checks::CheckRun;
 use parking_lot::Mutex;
 use protocol::{
-    document::spec::CheckSpec,
+    document::Check,
     history::CheckHistory,
     types::{id::Name, time::Timestamp, verdict::Verdict},
 };
@@ -75,7 +75,7 @@ impl Recorder {
     /// `usual` are the learned ranges of the metrics.
     pub(crate) fn record(
         &self,
-        check: &CheckSpec,
+        check: &Check,
         run: &CheckRun,
         usual: &BTreeMap<String, (f64, f64)>,
         at: Timestamp,

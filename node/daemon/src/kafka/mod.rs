@@ -109,8 +109,8 @@ pub(crate) async fn run(task: Arc<StreamReader>) {
 
 fn streams(task: &StreamReader) -> BTreeMap<Name, Stream> {
     let agent = task.agent.lock();
-    let streams = agent.ledger().documents().stream_specs();
-    streams.map(|stream| (stream.name.clone(), stream.stream.clone())).collect()
+    let streams = agent.ledger().documents().streams();
+    streams.map(|stream| (stream.name.clone(), stream.clone())).collect()
 }
 
 struct Reading {

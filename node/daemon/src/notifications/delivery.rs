@@ -17,7 +17,7 @@ pub(crate) async fn notify(
     message: &Notification,
 ) -> Result<String, DeliveryError> {
     let (http, secrets) = (&daemon.host.http, &daemon.host.secrets);
-    let notifier = daemon.agent().context().notifier_spec(notifier);
+    let notifier = daemon.agent().context().with_signed_client(notifier);
     let sent =
         notify::send(http, secrets, &notifier, message, &daemon.shutdown.cancel_commands).await;
     // Answers of servers and programs go into the log, so secrets must be masked.
@@ -33,7 +33,7 @@ pub(crate) async fn connect(
     message: &Notification,
     server: &str,
 ) -> Result<(), String> {
-    let notifier = daemon.agent().context().notifier_spec(notifier);
+    let notifier = daemon.agent().context().with_signed_client(notifier);
     let connecting =
         notify::try_connection(&daemon.host.secrets, (&notifier, message), server, CONNECT_WITHIN);
     // The resolver has no timeout.

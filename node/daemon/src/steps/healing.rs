@@ -9,10 +9,7 @@ use node_host::{
 };
 use protocol::{
     agent::{WorkOrder, output::Variables},
-    document::{
-        parse::standing_approval::StandingApproval,
-        spec::{CheckSpec, ProbeSpec},
-    },
+    document::{Check, Probe, parse::standing_approval::StandingApproval},
     record::Trigger,
     types::{
         healing::{RepairClaim, RepairKind},
@@ -28,15 +25,13 @@ use tokio::time::{Instant, sleep};
 const STARTS_WITHIN: Duration = Duration::from_secs(60);
 const CHECK_EVERY: Duration = Duration::from_secs(2);
 
-pub(super) type Check = (CheckSpec, Variables);
-
 /// The service of a step that names none.
 pub(super) async fn target(
     daemon: &Daemon,
     order: &WorkOrder,
-    check: &CheckSpec,
+    check: &Check,
 ) -> Result<(TargetKind, String), StepError> {
-    let found = if let ProbeSpec::Memory(_) = check.probe {
+    let found = if let Probe::Memory(_) = check.probe {
         let hog = memory_hog(&daemon.host.facts).await.map(|(name, _)| name);
         // Another service may have grown since the question.
         let was_named = |name: &String| {
@@ -54,7 +49,7 @@ pub(super) async fn target(
 /// Only for the file that the host has reported, and only if it is still in the way. Returns a sentence about it.
 pub(super) async fn move_leftover(
     daemon: &Daemon,
-    check: &CheckSpec,
+    check: &Check,
 ) -> Result<Option<String>, String> {
     let reported = daemon.agent().view().details(daemon.me, &check.name).leftover;
     if reported.is_empty() {
@@ -70,7 +65,11 @@ pub(super) async fn move_leftover(
 }
 
 /// Ends when the check passes or the service has a client, so that a slow start wakes no one.
-pub(super) async fn await_start(daemon: &Daemon, (check, variables): &Check, name: &str) {
+pub(super) async fn await_start(
+    daemon: &Daemon,
+    (check, variables): &(Check, Variables),
+    name: &str,
+) {
     let (facts, began, deadline) = (&daemon.host.facts, uptime(), Instant::now() + STARTS_WITHIN);
     forget_page_errors(facts, check);
     facts.forget();
@@ -90,7 +89,7 @@ pub(super) async fn await_start(daemon: &Daemon, (check, variables): &Check, nam
 pub(super) async fn covered_undo(
     daemon: &Daemon,
     approvals: &[StandingApproval],
-    check: &CheckSpec,
+    check: &Check,
 ) -> Result<(String, Explanation), StepError> {
     let found = diagnoses::investigate_check(daemon, &check.name).await?.unwrap_or_default();
     let details = daemon.agent().view().details(daemon.me, &check.name);

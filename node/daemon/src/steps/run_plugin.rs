@@ -7,7 +7,7 @@ use node_host::{
     process::ExitReason,
 };
 use protocol::{
-    document::spec::{CheckSpec, PluginSpec, ProbeSpec},
+    document::{Check, Probe, spec::PluginSpec},
     ledger::incident::ANALYSIS_MAX,
     types::{id::Name, outcome::Outcome},
 };
@@ -22,11 +22,11 @@ type Ended = (Outcome, Option<i32>, String);
 /// agent, the earlier phases run first.
 pub(crate) async fn heal(
     daemon: &Daemon,
-    check: &CheckSpec,
+    check: &Check,
     environment: &Environment,
     timeout: Duration,
 ) -> Ended {
-    let ProbeSpec::Plugin(probe) = &check.probe else {
+    let Probe::Plugin(probe) = &check.probe else {
         let text =
             format!("check \"{}\" has no heal phase, because it is not a plugin", check.name);
         return (Outcome::Refused, None, text);
@@ -71,7 +71,7 @@ pub(crate) async fn analyse(daemon: &Daemon, environment: &Environment) -> Strin
     // Runs only checks that operators have signed and that are meant for this host.
     let tried = named.and_then(|name| daemon.agent().signed_check(&name).ok());
     let Some((check, _)) = tried else { return String::new() };
-    let ProbeSpec::Plugin(probe) = &check.probe else { return String::new() };
+    let Probe::Plugin(probe) = &check.probe else { return String::new() };
     let within = check.timeout.min(ANALYSIS_MAX);
     let run = run(daemon, Phase::Analyse, (&check, probe), environment, within).await;
     report(&run)
@@ -89,7 +89,7 @@ fn report(run: &PhaseRun) -> String {
 async fn run(
     daemon: &Daemon,
     phase: Phase,
-    subject: (&CheckSpec, &PluginSpec),
+    subject: (&Check, &PluginSpec),
     environment: &Environment,
     timeout: Duration,
 ) -> PhaseRun {

@@ -120,15 +120,7 @@ async fn carry_out(daemon: &Daemon, order: &WorkOrder) -> Result<Option<AttemptR
             let environment = secrets_in(daemon, request, environment)?;
             Box::pin(request_within(daemon, order, request, &environment)).await
         }
-        Work::Heal(stored) => {
-            // A host that doesn't run the check has only its stored form.
-            let own = daemon.agent().signed_check(&stored.name).map(|(check, _)| check);
-            let check = own
-                .ok()
-                .filter(|own| own.to_stored() == **stored)
-                .unwrap_or_else(|| stored.to_spec());
-            run_plugin::heal(daemon, &check, environment, timeout).await
-        }
+        Work::Heal(check) => run_plugin::heal(daemon, check, environment, timeout).await,
         Work::Fence { agent, power, params } => {
             let params = reported(daemon, params, environment)?;
             let fencing = FenceOrder { agent: agent.clone(), power: *power, params, timeout };

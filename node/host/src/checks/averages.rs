@@ -6,8 +6,8 @@ use crate::{
 };
 use protocol::{
     document::{
+        Check,
         host_probes::{Average, CpuTime},
-        spec::CheckSpec,
     },
     types::{time::format_span, verdict::Verdict},
 };
@@ -49,7 +49,7 @@ impl Samples {
 
 pub(super) async fn cpu(
     facts: &Facts,
-    check: &CheckSpec,
+    check: &Check,
     average: Average,
     of: CpuTime,
 ) -> Result<CheckRun, String> {
@@ -95,7 +95,7 @@ pub(crate) fn cpu_ticks(facts: &Facts, of: CpuTime) -> Result<(u64, u64), String
 
 pub(super) async fn swap(
     facts: &Facts,
-    check: &CheckSpec,
+    check: &Check,
     average: Average,
 ) -> Result<CheckRun, String> {
     let path = facts.places().proc.join("meminfo");

@@ -14,7 +14,7 @@ use crate::{
 };
 use protocol::{
     agent::Observation,
-    document::spec::{CheckSpec, ProbeSpec, ServiceName},
+    document::{Check, Probe, spec::ServiceName},
     types::verdict::Verdict,
 };
 use protocol_watch::Effect;
@@ -42,23 +42,23 @@ impl BoundRun {
 }
 
 /// Whether the check gets its target from the sockets of its unit.
-pub(super) fn is_bound(check: &CheckSpec) -> bool {
-    matches!(check.probe, ProbeSpec::Listener(_))
+pub(super) fn is_bound(check: &Check) -> bool {
+    matches!(check.probe, Probe::Listener(_))
         || (check.each.as_ref().is_some_and(|each| !each.unit.is_empty())
-            && matches!(check.probe, ProbeSpec::Tcp(_) | ProbeSpec::Command(_)))
+            && matches!(check.probe, Probe::Tcp(_) | Probe::Command(_)))
 }
 
 /// The unit of a check that runs for one.
-pub(super) fn unit_of(check: &CheckSpec) -> Option<String> {
+pub(super) fn unit_of(check: &Check) -> Option<String> {
     let item = check.name.item().filter(|_| is_bound(check)).map(ServiceName::unit);
     if let ServiceName::Unit(name) = check.watched_service().or(item)? { Some(name) } else { None }
 }
 
 pub(super) async fn run<F: Future<Output = Probed>>(
     facts: &Facts,
-    (check, name): (&CheckSpec, &str),
+    (check, name): (&Check, &str),
     environment: &Environment,
-    probe: impl FnOnce(CheckSpec, Environment) -> F,
+    probe: impl FnOnce(Check, Environment) -> F,
 ) -> Result<BoundRun, String> {
     let plain = |verdict, summary, address, is_suspicion| BoundRun {
         is_suspicion,
@@ -94,14 +94,13 @@ pub(super) async fn run<F: Future<Output = Probed>>(
     if health.effect() == Some(Effect::Loss) {
         return Ok(BoundRun { lacks_port: true, ..passive });
     } else if health.effect() == Some(Effect::Stuck) {
-        let has_only_clock =
-            sockets.tcp.is_empty() && matches!(check.probe, ProbeSpec::Listener(_));
+        let has_only_clock = sockets.tcp.is_empty() && matches!(check.probe, Probe::Listener(_));
         let state = if has_only_clock { "is suspended" } else { health.text() };
         passive = plain(Verdict::Fail, format!("it {state}"), fullest(&sockets), true);
     }
     let Some(values) = values else { return Ok(passive) };
     let (mut bound, address) = (check.clone(), values.get("address").cloned());
-    if let (ProbeSpec::Tcp(tcp), Some(address)) = (&mut bound.probe, &address) {
+    if let (Probe::Tcp(tcp), Some(address)) = (&mut bound.probe, &address) {
         tcp.address.clone_from(address);
     }
     let own =
@@ -128,10 +127,10 @@ pub(super) async fn run<F: Future<Output = Probed>>(
 /// The sockets of a unit, and the values for its probe. Without values, there is nothing to ask.
 async fn bind(
     facts: &Facts,
-    check: &CheckSpec,
+    check: &Check,
     unit: &UnitState,
 ) -> Result<(UnitSockets, Option<BTreeMap<&'static str, String>>), String> {
-    let each = check.each.as_ref().filter(|_| !matches!(check.probe, ProbeSpec::Listener(_)));
+    let each = check.each.as_ref().filter(|_| !matches!(check.probe, Probe::Listener(_)));
     let sockets =
         UnitSockets::read(facts, unit, each.is_some_and(|it| !it.sockets.is_empty())).await?;
     let values = each.and_then(|each| {
@@ -145,7 +144,7 @@ async fn bind(
 }
 
 /// The socket whose queue shows whether the service of a check accepts connections.
-pub async fn address_of(facts: &Facts, check: &CheckSpec) -> Result<Option<String>, String> {
+pub async fn address_of(facts: &Facts, check: &Check) -> Result<Option<String>, String> {
     let Some(name) = unit_of(check).filter(|_| is_bound(check)) else {
         return Ok(targets::address(&check.probe));
     };

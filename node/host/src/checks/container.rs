@@ -12,7 +12,7 @@ use crate::{
 };
 use protocol::{
     agent::Observation,
-    document::spec::{CheckSpec, ContainerSpec},
+    document::{Check, spec::ContainerSpec},
     service::{CrashLoop, Phase},
     types::verdict::Verdict,
 };
@@ -23,7 +23,7 @@ const MISSED_FOR: std::time::Duration = std::time::Duration::from_secs(86_400);
 /// An item of a pattern may also be stopped or removed on purpose.
 pub(super) async fn probe(
     facts: &Facts,
-    check: &CheckSpec,
+    check: &Check,
     probe: &ContainerSpec,
 ) -> (CheckRun, Option<Observation>) {
     let is_item = check.name.item().is_some();
@@ -55,7 +55,7 @@ pub(super) async fn probe(
 
 async fn judge(
     facts: &Facts,
-    check: &CheckSpec,
+    check: &Check,
     probe: &ContainerSpec,
 ) -> Result<(CheckRun, Option<Observation>), ContainerError> {
     let (name, is_item) = (&probe.name, check.name.item().is_some());

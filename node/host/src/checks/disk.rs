@@ -11,7 +11,7 @@ use crate::{
     },
 };
 use protocol::{
-    document::spec::{CheckSpec, DiskSpec},
+    document::{Check, spec::DiskSpec},
     types::verdict::Verdict,
 };
 use std::{
@@ -20,7 +20,7 @@ use std::{
 };
 
 /// Also tries to write. File systems can refuse that although they are mounted for writing.
-pub(super) async fn probe_writable(facts: &Facts, check: &CheckSpec, probe: &DiskSpec) -> CheckRun {
+pub(super) async fn probe_writable(facts: &Facts, check: &Check, probe: &DiskSpec) -> CheckRun {
     let run = self::probe(facts, check, probe).await;
     if run.data.is_empty() {
         return run;
@@ -47,7 +47,7 @@ fn try_to_write(folder: &Path) -> io::Result<()> {
     tempfile::tempfile_in(folder)?.write_all(b"\n")
 }
 
-pub(super) async fn probe(facts: &Facts, check: &CheckSpec, probe: &DiskSpec) -> CheckRun {
+pub(super) async fn probe(facts: &Facts, check: &Check, probe: &DiskSpec) -> CheckRun {
     let space = match facts.usage(Path::new(&probe.path)).await.as_ref() {
         Ok(Usage::Measured { is_mount_point: false, .. } | Usage::Missing(_))
             if check.name.item().is_some() && !probe.mounted =>
@@ -83,7 +83,7 @@ pub(super) async fn probe(facts: &Facts, check: &CheckSpec, probe: &DiskSpec) ->
         .and(abort_of(facts, check, probe).await)
 }
 
-async fn abort_of(facts: &Facts, check: &CheckSpec, probe: &DiskSpec) -> Option<(Verdict, String)> {
+async fn abort_of(facts: &Facts, check: &Check, probe: &DiskSpec) -> Option<(Verdict, String)> {
     check.name.item().filter(|_| !probe.writable)?;
     let (proc, point) = (facts.places().proc.clone(), PathBuf::from(&probe.path));
     let look =

@@ -7,7 +7,7 @@ use crate::{
     system::{Facts, FileFacts},
 };
 use protocol::{
-    document::spec::{CheckSpec, FileSpec},
+    document::{Check, spec::FileSpec},
     types::{time::format_span, verdict::Verdict},
 };
 use std::{
@@ -20,7 +20,7 @@ use std::{
 
 pub(super) type Fault = (Verdict, String);
 
-pub(super) async fn probe(facts: &Facts, check: &CheckSpec, probe: &FileSpec) -> CheckRun {
+pub(super) async fn probe(facts: &Facts, check: &Check, probe: &FileSpec) -> CheckRun {
     let examined = async {
         let mut ids = [None; 2];
         for (id, (name, is_group)) in

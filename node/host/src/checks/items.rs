@@ -13,7 +13,7 @@ use crate::{
     system::{Facts, mounts},
 };
 use protocol::{
-    document::spec::{CheckSpec, ItemsSpec, ProbeSpec},
+    document::{Check, Probe, spec::ItemsSpec},
     types::{id::Name, verdict::Verdict},
 };
 
@@ -23,25 +23,25 @@ const WRITTEN_MAX: u32 = 300;
 /// The check itself never fails, because a repair needs an item.
 pub(super) async fn list(
     facts: &Facts,
-    check: &CheckSpec,
+    check: &Check,
     items: ItemsSpec<'_>,
 ) -> Result<(CheckRun, Vec<String>), String> {
     let mut problems = String::new();
     let (noun, mut names) = if let Some(each) = items.each {
         ("items", bindings::candidates(facts, each).await?)
-    } else if let ProbeSpec::Container(probe) = items.probe {
+    } else if let Probe::Container(probe) = items.probe {
         let socket = probe.socket.as_deref();
         let names = engines::running(socket).await.map_err(|error| error.to_string())?;
         ("containers", bindings::with_known_containers(facts, socket, names))
-    } else if let ProbeSpec::Unit(_) | ProbeSpec::Listener(_) = items.probe {
+    } else if let Probe::Unit(_) | Probe::Listener(_) = items.probe {
         ("units", units(facts.units().await.as_ref().as_ref()?.iter()))
-    } else if let ProbeSpec::Work(_) = items.probe {
+    } else if let Probe::Work(_) = items.probe {
         ("services", super::work::candidates(facts).await?)
-    } else if let ProbeSpec::Program(_) = items.probe {
+    } else if let Probe::Program(_) = items.probe {
         let (names, left_out) = programs::names(facts, &[items.pattern]).await?;
         problems = left_out.iter().map(|problem| format!("; not watched: {problem}")).collect();
         ("programs", names)
-    } else if let ProbeSpec::Site(_) = items.probe {
+    } else if let Probe::Site(_) = items.probe {
         let found = sites::all(facts).await;
         let found = found.as_ref().as_ref()?;
         problems = found.problems.iter().map(|problem| format!("; {problem}")).collect();
@@ -51,18 +51,17 @@ pub(super) async fn list(
         let points = points.map_err(|error| format!("the mount table cannot be read: {error}"))?;
         ("file systems", volumes::with_missing(facts, &volumes::fstab().await, points).await)
     };
-    if matches!(items.probe, ProbeSpec::Container(it) if it.socket.is_none())
-        && check.service.is_some()
+    if matches!(items.probe, Probe::Container(it) if it.socket.is_none()) && check.service.is_some()
     {
         names.extend(engines::swarm::services(facts).await.as_ref().as_ref()?.names().cloned());
         names.sort();
         names.dedup();
     }
     names.retain(|name| items.covers(name));
-    if items.pattern == "*" && matches!(items.probe, ProbeSpec::Unit(_)) && !names.is_empty() {
+    if items.pattern == "*" && matches!(items.probe, Probe::Unit(_)) && !names.is_empty() {
         names = one_offs::without(facts.systemd(), names).await?;
     }
-    if matches!(items.probe, ProbeSpec::Listener(_))
+    if matches!(items.probe, Probe::Listener(_))
         && !items.each.is_some_and(listener::names_its_units)
     {
         names = listener::with_ports(facts, names).await?;

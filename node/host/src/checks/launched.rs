@@ -12,7 +12,7 @@ use crate::{
 };
 use parking_lot::Mutex;
 use protocol::{
-    document::spec::{CheckSpec, ProbeSpec, ServiceName},
+    document::{Check, Probe, spec::ServiceName},
     service::{Absence, Launch, Sample, ServiceState},
     types::{health_report::STARTING, id::Name, verdict::Verdict},
 };
@@ -57,7 +57,7 @@ impl Drop for RunningLaunch {
 }
 
 /// Turns the failure of a stopped service into a warning. If its manager doesn't answer, the verdict is `unknown`.
-pub async fn consider_stop(facts: &Facts, check: &CheckSpec, launch: &Launch, judged: &mut Judged) {
+pub async fn consider_stop(facts: &Facts, check: &Check, launch: &Launch, judged: &mut Judged) {
     match judged.run.verdict {
         Verdict::Pass | Verdict::Warn => {
             if let Err(why) = remember(facts, check, launch).await {
@@ -84,7 +84,7 @@ pub async fn consider_stop(facts: &Facts, check: &CheckSpec, launch: &Launch, ju
     }
 }
 
-async fn remember(facts: &Facts, check: &CheckSpec, launch: &Launch) -> Result<(), String> {
+async fn remember(facts: &Facts, check: &Check, launch: &Launch) -> Result<(), String> {
     let mut manager = None;
     for service in unit_of_process(facts, check).await?.iter().chain(&launch.service) {
         if manager.is_none() && record_if_running(facts, service).await? {
@@ -101,8 +101,8 @@ async fn remember(facts: &Facts, check: &CheckSpec, launch: &Launch) -> Result<(
 }
 
 /// The unit whose main process the check finds. A script of the user may have started it.
-async fn unit_of_process(facts: &Facts, check: &CheckSpec) -> Result<Option<ServiceName>, String> {
-    let ProbeSpec::Process(probe) = &check.probe else { return Ok(None) };
+async fn unit_of_process(facts: &Facts, check: &Check) -> Result<Option<ServiceName>, String> {
+    let Probe::Process(probe) = &check.probe else { return Ok(None) };
     if !facts.places().systemd.exists() {
         return Ok(None);
     }
@@ -138,10 +138,7 @@ async fn container(facts: &Facts, name: &str) -> Result<Option<ContainerService>
 }
 
 /// The name and the state of a service that is stopped, or is stopping.
-async fn find_stop(
-    facts: &Facts,
-    check: &CheckSpec,
-) -> Result<Option<(String, ServiceState)>, String> {
+async fn find_stop(facts: &Facts, check: &Check) -> Result<Option<(String, ServiceState)>, String> {
     let (key, (running, ended)) = (key_of(&check.name), *facts.shared::<Launches>().0.lock());
     let seen = facts.services().get(&key);
     let may_be_ours = running > 0 || ended.is_some_and(|at| uptime() < at + END_IS_SEEN_WITHIN);
@@ -166,8 +163,7 @@ async fn find_stop(
         }
         None => None,
     };
-    let pid_file =
-        if let ProbeSpec::Process(it) = &check.probe { it.pidfile.as_ref() } else { None };
+    let pid_file = if let Probe::Process(it) = &check.probe { it.pidfile.as_ref() } else { None };
     let absence = Absence {
         managed: managed.as_ref().map(|(it, history)| (&it.phase, it.state(history, uptime()))),
         lacks_pid_file: pid_file.is_some_and(|it| matches!(Path::new(it).try_exists(), Ok(false))),

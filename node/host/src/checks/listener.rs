@@ -6,19 +6,19 @@ use crate::{
     system::{Facts, sockets},
 };
 use node_disk::blocking::run_blocking;
-use protocol::document::spec::{CheckSpec, EachSpec, ProbeSpec};
+use protocol::document::{Check, Probe, spec::EachSpec};
 use protocol_watch::{Effect, Health, PortSample, Sample};
 use std::{collections::BTreeSet, net::SocketAddr};
 
 pub(super) async fn examine(
     facts: &Facts,
-    check: &CheckSpec,
+    check: &Check,
     unit: &UnitState,
     sockets: &UnitSockets,
 ) -> Health {
     let (proc, pid) = (facts.places().proc.clone(), unit.main_pid);
     let has_only_clock = sockets.tcp.is_empty()
-        && matches!(check.probe, ProbeSpec::Listener(_))
+        && matches!(check.probe, Probe::Listener(_))
         && check.each.as_ref().is_some_and(names_its_units);
     let wakeups = has_only_clock.then(|| {
         let status = members::text(&proc, pid, "status");

@@ -10,11 +10,7 @@ use crate::{
 use node_net::identity::token;
 use protocol::{
     agent::environment::LAST_REPAIR,
-    document::{
-        command::Command,
-        host_probes::LogSource,
-        spec::{CheckSpec, LogSpec},
-    },
+    document::{Check, command::Command, host_probes::LogSource, spec::LogSpec},
     types::{time::format_span, verdict::Verdict},
 };
 use serde_json::Value;
@@ -46,7 +42,7 @@ struct Followed {
 
 pub(super) async fn probe(
     facts: &Facts,
-    check: &CheckSpec,
+    check: &Check,
     probe: &LogSpec,
     environment: &Environment,
 ) -> Result<CheckRun, String> {
@@ -120,7 +116,7 @@ fn counted(probe: &LogSpec, recent: &mut VecDeque<String>, line: &str) -> Option
 }
 
 /// `journalctl` accepts any name. A transient unit is unknown to systemd between its runs, but has lines.
-async fn is_unknown(facts: &Facts, unit: &str, check: &CheckSpec) -> bool {
+async fn is_unknown(facts: &Facts, unit: &str, check: &Check) -> bool {
     let argv = ["journalctl", "--no-pager", "--quiet", "--lines=1", &format!("--unit={unit}")];
     let (command, options) =
         (Command::Argv(argv.map(str::to_owned).into()), RunOptions::new(check.timeout));
@@ -158,7 +154,7 @@ fn judge(probe: &LogSpec, followed: &Followed) -> CheckRun {
 async fn read_journal(
     cursor: &mut Option<String>,
     unit: Option<&str>,
-    check: &CheckSpec,
+    check: &Check,
 ) -> Result<(Vec<String>, bool), String> {
     let mut argv: Vec<String> = [
         "journalctl",

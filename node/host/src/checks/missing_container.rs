@@ -12,7 +12,7 @@ use crate::{
     system::{FRESH, Facts},
 };
 use protocol::{
-    document::spec::{CheckSpec, ProbeSpec},
+    document::{Check, Probe},
     types::{service_status::ServiceStatus, verdict::Verdict},
 };
 use protocol_watch::Removal;
@@ -20,7 +20,7 @@ use protocol_watch::Removal;
 /// A check that a user has written for this one container keeps its result.
 pub(super) async fn judge(
     facts: &Facts,
-    (check, name, socket): (&CheckSpec, &str, Option<&str>),
+    (check, name, socket): (&Check, &str, Option<&str>),
     environment: &Environment,
     probed: Probed,
 ) -> Result<Judged, ContainerError> {
@@ -50,7 +50,7 @@ pub(super) async fn judge(
     }
     if is_item
         && socket.is_none()
-        && matches!(check.probe, ProbeSpec::Container(_))
+        && matches!(check.probe, Probe::Container(_))
         && let Some(health) = swarm::health_of(facts, name).await?
     {
         let mut judged = Judged::of_health(&health, name, name);

@@ -79,10 +79,7 @@ use crate::{
 use bound_probe::BoundRun;
 use protocol::{
     agent::Observation,
-    document::{
-        host_probes::ExitCodes,
-        spec::{CheckSpec, ProbeSpec, ServiceName},
-    },
+    document::{Check, Probe, host_probes::ExitCodes, spec::ServiceName},
     types::{health_report::STARTING, text_order::in_order, verdict::Verdict},
 };
 use result::{Unanswered, timed_out};
@@ -101,7 +98,7 @@ const STATE_WITHIN: Duration = Duration::from_secs(30);
 
 /// Runs a check once, within its timeout, and returns what else the run has found. It masks the `secrets` of the host.
 pub async fn run_spec(
-    check: &CheckSpec,
+    check: &Check,
     environment: &Environment,
     tools: &Tools,
     secrets: Option<&Secrets>,
@@ -112,7 +109,7 @@ pub async fn run_spec(
 
 /// Like [`run_spec`], with the state of the service.
 pub async fn run_with_details(
-    check: &CheckSpec,
+    check: &Check,
     environment: &Environment,
     tools: &Tools,
     secrets: Option<&Secrets>,
@@ -141,7 +138,7 @@ pub async fn run_with_details(
     if may_quote {
         masking::mask_and_cut(&mut run, &mask);
     }
-    if matches!(check.probe, ProbeSpec::Log(_)) && run.verdict == Verdict::Fail {
+    if matches!(check.probe, Probe::Log(_)) && run.verdict == Verdict::Fail {
         run.summary = protocol_changes::without_private_parts(&run.summary);
     }
     // Older hosts read this prefix, so no mask may change it.
@@ -164,11 +161,11 @@ pub async fn run_with_details(
 }
 
 /// Runs the probe, and considers the state of its service.
-async fn judge(check: &CheckSpec, environment: &Environment, tools: &Tools, mask: &Mask) -> Judged {
+async fn judge(check: &Check, environment: &Environment, tools: &Tools, mask: &Mask) -> Judged {
     let (facts, watched) = (&tools.facts, check.watched_service());
     if watched.is_none() && !bound_probe::is_bound(check) && !check.probe.is_learned() {
         let mut judged = Judged::from(Box::pin(probe(check, environment, tools, mask)).await);
-        if matches!(check.probe, ProbeSpec::Memory(_))
+        if matches!(check.probe, Probe::Memory(_))
             && judged.run.verdict == Verdict::Fail
             && let Ok(Some((name, mib))) = time::timeout(STATE_WITHIN, memory_hog(facts)).await
         {
@@ -177,18 +174,18 @@ async fn judge(check: &CheckSpec, environment: &Environment, tools: &Tools, mask
         }
         return judged;
     }
-    let ask = |check: CheckSpec, environment: Environment| async move {
+    let ask = |check: Check, environment: Environment| async move {
         Box::pin(probe(&check, &environment, tools, mask)).await
     };
     let judged = async {
-        if let ProbeSpec::Site(spec) = &check.probe {
+        if let Probe::Site(spec) = &check.probe {
             return site::probe(tools, check, &spec.name, environment).await;
-        } else if let ProbeSpec::Program(spec) = &check.probe {
+        } else if let Probe::Program(spec) = &check.probe {
             return Box::pin(program::probe(facts, check, &spec.name, environment)).await;
-        } else if let (ProbeSpec::Work(_), Some(service)) = (&check.probe, &watched) {
+        } else if let (Probe::Work(_), Some(service)) = (&check.probe, &watched) {
             return Box::pin(work::probe(facts, check, service, environment)).await;
         }
-        if let (ProbeSpec::Process(_), Some(service)) = (&check.probe, &watched) {
+        if let (Probe::Process(_), Some(service)) = (&check.probe, &watched) {
             Box::pin(launched::record_if_running(facts, service)).await?;
         }
         let Some(name) = bound_probe::unit_of(check) else {
@@ -224,7 +221,7 @@ async fn judge(check: &CheckSpec, environment: &Environment, tools: &Tools, mask
 }
 
 /// The secrets that a check needs, as variables with the names `secret:NAME`.
-pub fn secrets_of(probe: &ProbeSpec) -> BTreeSet<String> {
+pub fn secrets_of(probe: &Probe) -> BTreeSet<String> {
     let secrets = probe.secrets();
     let mut names = crate::http_request::secrets_in_texts(secrets.texts.into_iter());
     names.extend(secrets.names.iter().map(ToString::to_string));
@@ -232,7 +229,7 @@ pub fn secrets_of(probe: &ProbeSpec) -> BTreeSet<String> {
 }
 
 async fn probe(
-    check: &CheckSpec,
+    check: &Check,
     environment: &Environment,
     tools: &Tools,
     mask: &Mask,
@@ -245,21 +242,21 @@ async fn probe(
         );
     }
     let run = match &check.probe {
-        ProbeSpec::Command(probe) => {
+        Probe::Command(probe) => {
             let codes = probe.exit_codes.unwrap_or(ExitCodes::Plugin);
             command::run(&probe.command, codes, environment, limit, mask).await
         }
-        ProbeSpec::Http(probe) => {
+        Probe::Http(probe) => {
             return ask_server(limit, http::probe(&tools.http, probe, environment, limit)).await;
         }
-        ProbeSpec::Tcp(probe) => {
+        Probe::Tcp(probe) => {
             return ask_server(limit, tcp::exchange(&tools.http, probe, environment, limit)).await;
         }
-        ProbeSpec::Dns(probe) => in_time(limit, dns::probe(probe, limit)).await,
-        ProbeSpec::Icmp(probe) => in_time(limit, icmp::probe(probe, limit)).await,
-        ProbeSpec::Smart(probe) => smart::probe(probe, environment, limit).await,
-        ProbeSpec::Process(probe) => in_time(limit, processes::probe(facts, check, probe)).await,
-        ProbeSpec::Unit(unit) => {
+        Probe::Dns(probe) => in_time(limit, dns::probe(probe, limit)).await,
+        Probe::Icmp(probe) => in_time(limit, icmp::probe(probe, limit)).await,
+        Probe::Smart(probe) => smart::probe(probe, environment, limit).await,
+        Probe::Process(probe) => in_time(limit, processes::probe(facts, check, probe)).await,
+        Probe::Unit(unit) => {
             // A slow systemd says nothing about the unit.
             let late = |_elapsed| {
                 (CheckRun::new(Verdict::Unknown, format!("systemd {}", timed_out(limit))), None)
@@ -271,43 +268,38 @@ async fn probe(
             .await
             .unwrap_or_else(late);
         }
-        ProbeSpec::Container(probe) => {
+        Probe::Container(probe) => {
             let late = |_elapsed| (CheckRun::new(Verdict::Unknown, timed_out(limit)), None);
             return time::timeout(limit, container::probe(facts, check, probe))
                 .await
                 .unwrap_or_else(late);
         }
-        ProbeSpec::Disk(probe) if probe.writable => {
+        Probe::Disk(probe) if probe.writable => {
             in_time(limit, disk::probe_writable(facts, check, probe)).await
         }
-        ProbeSpec::Disk(probe) => in_time(limit, disk::probe(facts, check, probe)).await,
-        ProbeSpec::Memory(probe) => host_checks::memory(facts, &probe.percent),
-        ProbeSpec::Load(probe) => host_checks::load(facts, probe),
-        ProbeSpec::Cpu(probe) => {
+        Probe::Disk(probe) => in_time(limit, disk::probe(facts, check, probe)).await,
+        Probe::Memory(probe) => host_checks::memory(facts, &probe.percent),
+        Probe::Load(probe) => host_checks::load(facts, probe),
+        Probe::Cpu(probe) => {
             or_unknown(limit, averages::cpu(facts, check, probe.average, probe.of)).await
         }
-        ProbeSpec::Swap(probe) => {
-            or_unknown(limit, averages::swap(facts, check, probe.average)).await
-        }
-        ProbeSpec::Link(probe) => host_checks::link(&probe.link),
-        ProbeSpec::File(probe) => in_time(limit, file::probe(facts, check, probe)).await,
-        ProbeSpec::Log(probe) => {
-            or_unknown(limit, log::probe(facts, check, probe, environment)).await
-        }
+        Probe::Swap(probe) => or_unknown(limit, averages::swap(facts, check, probe.average)).await,
+        Probe::Link(probe) => host_checks::link(&probe.link),
+        Probe::File(probe) => in_time(limit, file::probe(facts, check, probe)).await,
+        Probe::Log(probe) => or_unknown(limit, log::probe(facts, check, probe, environment)).await,
 
-        ProbeSpec::Plugin(probe) => plugin::scan(check, probe, environment, tools, mask).await,
-        ProbeSpec::Listener(_)
-        | ProbeSpec::Site(_)
-        | ProbeSpec::Program(_)
-        | ProbeSpec::Work(_) => unreachable!("`judge` runs these kinds"),
-        ProbeSpec::Guard(spec) => Box::pin(guard::probe(spec.guard)).await,
-        ProbeSpec::Aggregate(_) => {
+        Probe::Plugin(probe) => plugin::scan(check, probe, environment, tools, mask).await,
+        Probe::Listener(_) | Probe::Site(_) | Probe::Program(_) | Probe::Work(_) => {
+            unreachable!("`judge` runs these kinds")
+        }
+        Probe::Guard(spec) => Box::pin(guard::probe(spec.guard)).await,
+        Probe::Aggregate(_) => {
             CheckRun::new(Verdict::Unknown, "aggregates are computed by the leader, not on a host")
         }
-        ProbeSpec::Job(_) => {
+        Probe::Job(_) => {
             CheckRun::new(Verdict::Unknown, "jobs are monitored by the leader, not on a host")
         }
-        ProbeSpec::Mesh(probe) => match &tools.own {
+        Probe::Mesh(probe) => match &tools.own {
             Some(own) => {
                 let looked = async {
                     let (verdict, summary) = probe.part.judge(&own.measure(probe.part).await);
@@ -317,7 +309,7 @@ async fn probe(
             }
             None => CheckRun::new(Verdict::Unknown, "only a running agent can check the mesh"),
         },
-        ProbeSpec::Alert(probe) => match &tools.own {
+        Probe::Alert(probe) => match &tools.own {
             Some(own) => {
                 let (verdict, summary) = own.alerts(probe);
                 CheckRun::new(verdict, summary)
@@ -353,16 +345,16 @@ async fn or_unknown(
 }
 
 /// Whether the agent itself may have caused a bad result.
-fn lacks_resources(probe: &ProbeSpec, before: Option<Shortage>) -> Option<Shortage> {
-    if matches!(probe, ProbeSpec::Alert(_) | ProbeSpec::Mesh(_)) {
+fn lacks_resources(probe: &Probe, before: Option<Shortage>) -> Option<Shortage> {
+    if matches!(probe, Probe::Alert(_) | Probe::Mesh(_)) {
         return None;
     }
     let forks = || runs_program(probe).then(shortage::of_processes).flatten();
     before.or_else(shortage::of_descriptors).or_else(forks)
 }
 
-pub const fn runs_program(probe: &ProbeSpec) -> bool {
-    matches!(probe, ProbeSpec::Command(_) | ProbeSpec::Plugin(_) | ProbeSpec::Smart(_))
+pub const fn runs_program(probe: &Probe) -> bool {
+    matches!(probe, Probe::Command(_) | Probe::Plugin(_) | Probe::Smart(_))
 }
 
 async fn in_time(timeout: Duration, probe: impl Future<Output = CheckRun>) -> CheckRun {

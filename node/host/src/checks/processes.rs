@@ -10,10 +10,7 @@ use crate::{
 };
 use node_net::identity::token;
 use protocol::{
-    document::{
-        Thresholds,
-        spec::{CheckSpec, ProcessSpec},
-    },
+    document::{Check, Thresholds, spec::ProcessSpec},
     types::verdict::Verdict,
 };
 use std::{
@@ -37,7 +34,7 @@ struct CpuSample {
 /// How many processes the output lists.
 const NAMED_MAX: usize = 20;
 
-pub(super) async fn probe(facts: &Facts, check: &CheckSpec, probe: &ProcessSpec) -> CheckRun {
+pub(super) async fn probe(facts: &Facts, check: &Check, probe: &ProcessSpec) -> CheckRun {
     let found = match find(facts, probe).await {
         Ok(found) => found,
         Err(reason) => return CheckRun::new(Verdict::Unknown, reason),

@@ -15,7 +15,7 @@ use crate::{
 };
 use protocol::{
     agent::Observation,
-    document::spec::CheckSpec,
+    document::Check,
     service::{ANSWERS_WITHIN, CrashLoop, Sample, ServiceState},
     types::{service_status::ServiceStatus, verdict::Verdict},
 };
@@ -28,7 +28,7 @@ struct MissedSince(Option<Duration>);
 
 pub(super) async fn probe(
     facts: &Facts,
-    check: &CheckSpec,
+    check: &Check,
     name: &str,
     environment: &Environment,
 ) -> Result<Judged, String> {

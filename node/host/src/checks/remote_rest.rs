@@ -15,7 +15,7 @@ use crate::{
 };
 use parking_lot::Mutex;
 use protocol::{
-    document::spec::{CheckSpec, ProbeSpec},
+    document::{Check, Probe},
     service::Phase,
 };
 use std::{collections::BTreeMap, time::Duration};
@@ -28,9 +28,9 @@ const ASK_AGAIN_AFTER: Duration = Duration::from_secs(60);
 struct PlainAddresses(Mutex<BTreeMap<(Target, bool), Duration>>);
 
 /// Asks the hosts that the request of this check would reach.
-pub(super) async fn rest(tools: &Tools, check: &CheckSpec, targets: &[Target]) -> Option<Rest> {
+pub(super) async fn rest(tools: &Tools, check: &Check, targets: &[Target]) -> Option<Rest> {
     let (own, plain) = (tools.own.as_ref()?, tools.facts.shared::<PlainAddresses>());
-    let is_http = !matches!(check.probe, ProbeSpec::Tcp(_));
+    let is_http = !matches!(check.probe, Probe::Tcp(_));
     for target in targets {
         let (Target::Tcp { host, port }, key) = (target, (target.clone(), is_http)) else {
             continue;

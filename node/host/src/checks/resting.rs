@@ -19,7 +19,7 @@ use crate::{
 use node_disk::blocking::run_blocking;
 use protocol::{
     agent::Observation,
-    document::spec::{CheckSpec, ProbeSpec, ServiceName},
+    document::{Check, Probe, spec::ServiceName},
     types::verdict::Verdict,
 };
 use std::collections::BTreeSet;
@@ -30,7 +30,7 @@ struct LatestResult(Option<Judged>);
 /// Returns the result of `run`, unless its request could start a service.
 pub(super) async fn unless_it_starts(
     tools: &Tools,
-    check: &CheckSpec,
+    check: &Check,
     run: impl Future<Output = Judged>,
 ) -> Judged {
     let (facts, has_engine) = (&tools.facts, uses_engine(check));
@@ -77,7 +77,7 @@ fn repeated(latest: Option<Judged>, when: &str) -> Judged {
 
 async fn rest(
     facts: &Facts,
-    check: &CheckSpec,
+    check: &Check,
     services: &BTreeSet<String>,
     targets: &[Target],
 ) -> Option<Rest> {
@@ -125,8 +125,8 @@ async fn rest(
 }
 
 /// With the socket that the check names.
-fn uses_engine(check: &CheckSpec) -> Option<Option<&str>> {
-    if let ProbeSpec::Container(probe) = &check.probe {
+fn uses_engine(check: &Check) -> Option<Option<&str>> {
+    if let Probe::Container(probe) = &check.probe {
         return Some(probe.socket.as_deref());
     }
     let has_container = matches!(check.watched_service(), Some(ServiceName::Container(_)))
@@ -135,9 +135,9 @@ fn uses_engine(check: &CheckSpec) -> Option<Option<&str>> {
 }
 
 /// The services that the check could start, and the sockets that it reaches.
-async fn activated_by(facts: &Facts, check: &CheckSpec) -> (BTreeSet<String>, Vec<Target>) {
-    let sends = matches!(check.probe, ProbeSpec::Http(_) | ProbeSpec::Tcp(_) | ProbeSpec::Site(_))
-        || (matches!(check.probe, ProbeSpec::Command(_) | ProbeSpec::Plugin(_))
+async fn activated_by(facts: &Facts, check: &Check) -> (BTreeSet<String>, Vec<Target>) {
+    let sends = matches!(check.probe, Probe::Http(_) | Probe::Tcp(_) | Probe::Site(_))
+        || (matches!(check.probe, Probe::Command(_) | Probe::Plugin(_))
             && bound_probe::unit_of(check).is_some());
     if !sends || check.items().is_some() {
         return Default::default();
@@ -171,20 +171,20 @@ pub(super) async fn reached(
     services
 }
 
-fn target_of(check: &CheckSpec) -> Option<Target> {
+fn target_of(check: &Check) -> Option<Target> {
     Target::parse(&targets::address(&check.probe)?)
 }
 
 /// Where the request goes, also by way of a local web server.
-async fn targets_of(facts: &Facts, check: &CheckSpec) -> Vec<Target> {
+async fn targets_of(facts: &Facts, check: &Check) -> Vec<Target> {
     let mut all = Vec::from_iter(target_of(check));
-    if let ProbeSpec::Site(spec) = &check.probe {
+    if let Probe::Site(spec) = &check.probe {
         let found = sites::all(facts).await;
         let sites = found.as_ref().iter().flat_map(|found| &found.sites);
         all.extend(
             sites.filter(|it| it.url == spec.name).flat_map(|it| it.backends.iter().cloned()),
         );
-    } else if let (ProbeSpec::Http(_), Some(own)) = (&check.probe, all.first()) {
+    } else if let (Probe::Http(_), Some(own)) = (&check.probe, all.first()) {
         let backends = backends_at(facts, own).await;
         if !backends.is_empty() && is_local(facts, own).await {
             all.extend(backends);

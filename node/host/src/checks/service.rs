@@ -20,7 +20,7 @@ use crate::{
 };
 use protocol::{
     agent::{Observation, environment::LAST_CLOSED},
-    document::spec::{CheckSpec, ProbeSpec},
+    document::{Check, Probe},
     service::{Phase, Purpose, Sample, ServiceState},
     types::{
         healing::LeftDown, health_report::STARTING, id::IncidentId, report::CheckDetails,
@@ -155,7 +155,7 @@ pub(super) fn accept(facts: &Facts, key: &str, environment: &Environment) {
 
 pub(super) async fn of_unit(
     facts: &Facts,
-    check: &CheckSpec,
+    check: &Check,
     name: &str,
     bound: BoundRun,
 ) -> Result<Judged, String> {
@@ -164,7 +164,7 @@ pub(super) async fn of_unit(
         record_serving(facts, check, name, address.as_deref()).await?;
     }
     let (is_written, is_unit) =
-        (check.name.item().is_none(), matches!(check.probe, ProbeSpec::Unit(_)));
+        (check.name.item().is_none(), matches!(check.probe, Probe::Unit(_)));
     let is_named = is_written || check.is_for_known_services();
     // Whichever check sees a service first learns that its stop matters.
     let is_up = (is_unit || !is_written) && is_active(facts, check, name, probed.0.verdict).await?;
@@ -261,11 +261,11 @@ async fn running_sibling(facts: &Facts, name: &str) -> Result<Option<String>, St
 /// Learns from a probe that has passed.
 async fn record_serving(
     facts: &Facts,
-    check: &CheckSpec,
+    check: &Check,
     name: &str,
     address: Option<&str>,
 ) -> Result<(), String> {
-    if let ProbeSpec::Tcp(tcp) = &check.probe
+    if let Probe::Tcp(tcp) = &check.probe
         && tcp.expect.is_none()
         && !tcp.has_tls()
     {
@@ -273,7 +273,7 @@ async fn record_serving(
         if let Some((port, unit)) = port.zip(facts.active_unit(name).await?) {
             serving::record_connections(facts, &unit, &[port]).await?;
         }
-    } else if !matches!(check.probe, ProbeSpec::Unit(_) | ProbeSpec::Process(_)) {
+    } else if !matches!(check.probe, Probe::Unit(_) | Probe::Process(_)) {
         serving::record_answer(facts, name);
     }
     Ok(())
@@ -282,7 +282,7 @@ async fn record_serving(
 /// Whether a unit whose check has passed is active. It then learns whether its stop would matter.
 async fn is_active(
     facts: &Facts,
-    check: &CheckSpec,
+    check: &Check,
     name: &str,
     verdict: Verdict,
 ) -> Result<bool, String> {
@@ -322,12 +322,12 @@ async fn is_active(
 
 pub(super) async fn of_container(
     facts: &Facts,
-    (check, name): (&CheckSpec, &str),
+    (check, name): (&Check, &str),
     environment: &Environment,
     probed: Probed,
 ) -> Result<Judged, ContainerError> {
     let socket =
-        if let ProbeSpec::Container(probe) = &check.probe { probe.socket.as_deref() } else { None };
+        if let Probe::Container(probe) = &check.probe { probe.socket.as_deref() } else { None };
     let container = match Container::find(name, socket).await {
         Err(ContainerError::Missing(_)) => {
             let judged =
@@ -345,7 +345,7 @@ pub(super) async fn of_container(
 
 async fn of_found_container(
     facts: &Facts,
-    (check, name, socket): (&CheckSpec, &str, Option<&str>),
+    (check, name, socket): (&Check, &str, Option<&str>),
     container: &Container,
     probed: Probed,
 ) -> Result<Judged, ContainerError> {
@@ -359,14 +359,14 @@ async fn of_found_container(
         ContainerService::read(facts, || Container::find(name, socket)).await?;
     // The engine has its own time for the start of a container with a health check.
     let runs =
-        matches!(found.phase, Phase::Running(_)) && !matches!(check.probe, ProbeSpec::Container(_));
+        matches!(found.phase, Phase::Running(_)) && !matches!(check.probe, Probe::Container(_));
     let state = match probed.0.verdict == Verdict::Fail {
         true => found.state_while_failing(&history, uptime()),
         false => found.state(&history, uptime()),
     };
     // The check of a container passes after any exit with 0.
     let has_failed =
-        state == ServiceState::CannotStart && matches!(check.probe, ProbeSpec::Container(_));
+        state == ServiceState::CannotStart && matches!(check.probe, Probe::Container(_));
     let sample = Sample {
         result: if has_failed { Verdict::Fail } else { probed.0.verdict },
         state,

@@ -20,10 +20,7 @@ use crate::{
 };
 use parking_lot::Mutex;
 use protocol::{
-    document::{
-        Thresholds,
-        spec::{CheckSpec, ProbeSpec},
-    },
+    document::{Check, Probe, Thresholds},
     service::SiteAnswer,
     types::{service_status::ServiceStatus, verdict::Verdict},
 };
@@ -41,16 +38,16 @@ struct Cache {
 struct AskedUrls(Mutex<Vec<String>>);
 
 /// A site must stay in its configuration while one of these checks of the mesh asks for it.
-pub fn expect_sites_of<'a>(facts: &Facts, checks: impl Iterator<Item = &'a CheckSpec>) {
-    let url = |it: &CheckSpec| {
-        if let ProbeSpec::Http(http) = &it.probe { Some(http.url.clone()) } else { None }
+pub fn expect_sites_of<'a>(facts: &Facts, checks: impl Iterator<Item = &'a Check>) {
+    let url = |it: &Check| {
+        if let Probe::Http(http) = &it.probe { Some(http.url.clone()) } else { None }
     };
     *facts.shared::<AskedUrls>().0.lock() = checks.filter_map(url).collect();
 }
 
 pub(super) async fn probe(
     tools: &Tools,
-    check: &CheckSpec,
+    check: &Check,
     url: &str,
     environment: &Environment,
 ) -> Result<Judged, String> {
@@ -144,7 +141,7 @@ async fn with_route(site: &Site, visit: Visit) -> Visit {
 
 async fn ask(
     site: &Site,
-    check: &CheckSpec,
+    check: &Check,
     next: &NextVisit,
     cache: &mut Cache,
 ) -> Result<Visit, String> {
@@ -160,12 +157,7 @@ async fn ask(
     Ok(visit)
 }
 
-async fn removed(
-    facts: &Facts,
-    check: &CheckSpec,
-    url: &str,
-    found: &Sites,
-) -> Result<Judged, String> {
+async fn removed(facts: &Facts, check: &Check, url: &str, found: &Sites) -> Result<Judged, String> {
     let all = &found.sites;
     let server = facts.services().ask(|it| it.server_of(url)).unwrap_or_default();
     let named =
@@ -196,7 +188,7 @@ fn is_same_site(asked: &str, site: &str) -> bool {
 /// `None` if its server runs, was removed, or was never seen.
 async fn without_server(
     facts: &Facts,
-    check: &CheckSpec,
+    check: &Check,
     url: &str,
     listed: &Sites,
 ) -> Result<Option<Judged>, String> {
@@ -227,11 +219,11 @@ async fn without_server(
 }
 
 /// After a repair, only new errors say that a site or a service still fails.
-pub fn forget_page_errors(facts: &Facts, check: &CheckSpec) {
+pub fn forget_page_errors(facts: &Facts, check: &Check) {
     tell_watch(facts.services(), &Input::Repaired { check: check.name.clone() });
 }
 
-async fn new_errors(facts: &Facts, check: &CheckSpec, site: &Site) -> Result<Vec<String>, String> {
+async fn new_errors(facts: &Facts, check: &Check, site: &Site) -> Result<Vec<String>, String> {
     let (Some(path), name) = (site.error_log.clone(), site.name.clone()) else {
         return Ok(Vec::new());
     };

@@ -10,14 +10,14 @@ use crate::{
 };
 use protocol::{
     agent::Observation,
-    document::spec::CheckSpec,
+    document::Check,
     service::{CrashLoop, End},
     types::verdict::Verdict,
 };
 
 pub(super) async fn probe(
     facts: &Facts,
-    check: &CheckSpec,
+    check: &Check,
     name: &str,
     only_failed: bool,
 ) -> (CheckRun, Option<Observation>) {
@@ -29,7 +29,7 @@ pub(super) async fn probe(
 
 async fn judge(
     facts: &Facts,
-    check: &CheckSpec,
+    check: &Check,
     name: &str,
     only_failed: bool,
 ) -> Result<(CheckRun, bool), String> {

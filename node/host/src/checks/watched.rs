@@ -9,7 +9,7 @@ use crate::{
     },
 };
 use protocol::{
-    document::spec::{CheckSpec, ProbeSpec},
+    document::{Check, Probe},
     text::counted,
     types::{
         health_report::STARTING, recurrence::Recurrence, report::CheckDetails,
@@ -21,7 +21,7 @@ use protocol_watch::{CheckKind, CheckResult, Health, Input};
 /// `incident` says when the open incident about its failure was opened.
 pub fn record_result(
     facts: &Facts,
-    check: &CheckSpec,
+    check: &Check,
     judged: &mut Judged,
     incident: Option<Timestamp>,
 ) {
@@ -56,7 +56,7 @@ pub fn record_result(
 }
 
 /// Adds the crashes after which the manager has restarted the service. Once they recur, it returns their story.
-pub fn count_crashes(facts: &Facts, check: &CheckSpec, judged: &mut Judged) -> Option<String> {
+pub fn count_crashes(facts: &Facts, check: &Check, judged: &mut Judged) -> Option<String> {
     let (service, memory, now) = (&judged.details.service, facts.services(), wall_clock());
     if !matches!(kind_of(check), CheckKind::State | CheckKind::Program) {
         return None;
@@ -85,15 +85,15 @@ pub fn count_crashes(facts: &Facts, check: &CheckSpec, judged: &mut Judged) -> O
 }
 
 #[allow(clippy::wildcard_enum_match_arm, reason = "all other kinds ask the service")]
-fn kind_of(check: &CheckSpec) -> CheckKind {
+fn kind_of(check: &Check) -> CheckKind {
     match check.probe {
         _ if check.name.item().is_none() => CheckKind::Written,
-        ProbeSpec::Disk(_) => CheckKind::Written,
-        ProbeSpec::Unit(_) | ProbeSpec::Container(_) => CheckKind::State,
-        ProbeSpec::Listener(_) => CheckKind::Listener,
-        ProbeSpec::Program(_) => CheckKind::Program,
-        ProbeSpec::Work(_) => CheckKind::Work,
-        ProbeSpec::Site(_) => CheckKind::Site,
+        Probe::Disk(_) => CheckKind::Written,
+        Probe::Unit(_) | Probe::Container(_) => CheckKind::State,
+        Probe::Listener(_) => CheckKind::Listener,
+        Probe::Program(_) => CheckKind::Program,
+        Probe::Work(_) => CheckKind::Work,
+        Probe::Site(_) => CheckKind::Site,
         _ => CheckKind::Probe,
     }
 }

@@ -19,7 +19,7 @@ use crate::{
 };
 use parking_lot::Mutex;
 use protocol::{
-    document::spec::{CheckSpec, ServiceName},
+    document::{Check, spec::ServiceName},
     types::service_status::ServiceStatus,
 };
 use protocol_watch::{Run, Sample};
@@ -81,7 +81,7 @@ pub(crate) async fn candidates(facts: &Facts) -> Result<Vec<String>, String> {
 
 pub(super) async fn probe(
     facts: &Facts,
-    check: &CheckSpec,
+    check: &Check,
     service: &ServiceName,
     environment: &Environment,
 ) -> Result<Judged, String> {
@@ -143,7 +143,7 @@ pub(super) async fn probe(
 /// Only this check sees the clients of a container that someone has removed.
 async fn ended_container(
     facts: &Facts,
-    check: &CheckSpec,
+    check: &Check,
     name: &str,
     environment: &Environment,
 ) -> Result<Judged, String> {

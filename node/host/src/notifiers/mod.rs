@@ -31,7 +31,6 @@ use protocol::{
         Channel, Mail, Notifier, Where,
         command::Command,
         notifier::{ServiceChannel, WebhookRequest},
-        spec::{ChannelSpec, NotifierSpec},
         template::{CAUSE, MESH_ID, PROBLEM},
     },
     types::id::Name,
@@ -60,7 +59,7 @@ const PRINTED_MAX_BYTES: usize = 500;
 pub async fn send(
     http: &HttpClient,
     secrets: &Secrets,
-    notifier: &NotifierSpec,
+    notifier: &Notifier,
     message: &Notification,
     cancel: &CancellationToken,
 ) -> Result<String, DeliveryError> {
@@ -100,7 +99,7 @@ pub async fn send(
 
 fn proxy_of(
     secrets: &Secrets,
-    notifier: &NotifierSpec,
+    notifier: &Notifier,
     message: &Notification,
 ) -> Result<Option<Proxy>, DeliveryError> {
     let proxy =
@@ -111,7 +110,7 @@ fn proxy_of(
 /// Tries a connection to the server of a notifier, or to its proxy, and sends nothing.
 pub async fn try_connection(
     secrets: &Secrets,
-    (notifier, message): (&NotifierSpec, &Notification),
+    (notifier, message): (&Notifier, &Notification),
     server: &str,
     within: Duration,
 ) -> Result<(), String> {
@@ -128,12 +127,12 @@ fn mask_for(channel: &Channel, url: &str) -> Mask {
     /// Shorter parts are words such as `services`.
     const TOKEN_BYTES_MIN: usize = 9;
     let is_secret = matches!(
-        channel.spec(),
-        ChannelSpec::Slack { url: Where::Secret(_) }
-            | ChannelSpec::Ntfy { url: Where::Secret(_), .. }
-            | ChannelSpec::PagerDuty { url: Where::Secret(_), .. }
-            | ChannelSpec::Webhook(WebhookRequest { url: Where::Secret(_), .. })
-            | ChannelSpec::Service(ServiceChannel { url: Where::Secret(_), .. })
+        channel,
+        Channel::Slack { url: Where::Secret(_) }
+            | Channel::Ntfy { url: Where::Secret(_), .. }
+            | Channel::PagerDuty { url: Where::Secret(_), .. }
+            | Channel::Webhook(WebhookRequest { url: Where::Secret(_), .. })
+            | Channel::Service(ServiceChannel { url: Where::Secret(_), .. })
     );
     let parts = url.split(['/', '?', '&', '=']).skip(3);
     Mask::of(parts.filter(|part| is_secret && part.len() >= TOKEN_BYTES_MIN))
@@ -306,8 +305,8 @@ fn way<'a>(
         Where::At(text) => Ok(text.clone()),
         Where::Secret(name) => secret(name),
     };
-    let post = match notifier.channel.spec() {
-        ChannelSpec::Webhook(own) => {
+    let post = match &notifier.channel {
+        Channel::Webhook(own) => {
             let mut post = webhook(&filled(&own.url)?, notifier, message, &secret)?;
             if let Some(name) = &own.secret {
                 post.headers.push((SIGNATURE, signature(&secret(name)?, &post.body)));
@@ -320,7 +319,7 @@ fn way<'a>(
             }
             return Ok(Way::Post(request));
         }
-        ChannelSpec::Service(to) => {
+        Channel::Service(to) => {
             let account = services::Account {
                 url: &filled(&to.url)?,
                 token: &to.token.as_ref().map(&secret).transpose()?.unwrap_or_default(),
@@ -329,7 +328,7 @@ fn way<'a>(
             return Ok(Way::Post(services::request(to.service, &account, message)));
         }
 
-        ChannelSpec::Slack { url } => {
+        Channel::Slack { url } => {
             let url = filled(url)?;
             let post =
                 Post::json(&url, slack::message(notifier, message, &url).to_string().into_bytes());
@@ -337,7 +336,7 @@ fn way<'a>(
             // administrator forbids it, or the webhook or channel no longer exists.
             Post { permanent_errors: &[400, 403, 404, 410, 413], ..post }
         }
-        ChannelSpec::PagerDuty { url, routing_key, severity } => {
+        Channel::PagerDuty { url, routing_key, severity } => {
             let event = pagerduty(message, &secret(routing_key)?, severity.as_deref());
             // https://developer.pagerduty.com/docs/events-api-v2-overview#response-codes--retry-logic
             Post {
@@ -345,7 +344,7 @@ fn way<'a>(
                 ..Post::json(&filled(&url)?, event.to_string().into_bytes())
             }
         }
-        ChannelSpec::Ntfy { url, token, priority } => {
+        Channel::Ntfy { url, token, priority } => {
             let link = message.facts.get("link").map_or("", String::as_str);
             let text = services::keeping_link(&message.text, link, NTFY_TEXT_BYTES_MAX, shortened);
             let mut post =
@@ -366,12 +365,12 @@ fn way<'a>(
             }
             post
         }
-        ChannelSpec::Mail(mail) => {
+        Channel::Mail(mail) => {
             let password = mail.login.as_ref().map(|login| secret(&login.password)).transpose()?;
             return Ok(Way::Mail(mail, password));
         }
-        ChannelSpec::Command { command, timeout } => return Ok(Way::Run(command, *timeout)),
-        ChannelSpec::Route(_) => {
+        Channel::Command { command, timeout } => return Ok(Way::Run(command, *timeout)),
+        Channel::Route(_) => {
             return Err(DeliveryError::this_time(format!(
                 "\"{}\" is a route: it sends nothing itself, only its notifiers do",
                 notifier.name

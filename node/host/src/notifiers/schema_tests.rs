@@ -4,10 +4,7 @@ use super::{
     pagerduty, slack,
     tests::{message, name, notifier},
 };
-use protocol::{
-    document::{Channel, Template},
-    ledger::incident::NotificationKind,
-};
+use protocol::{document::Template, ledger::incident::NotificationKind};
 use serde_json::Value;
 
 /// Texts as an operator could write them, with placeholders for external values.
@@ -73,7 +70,7 @@ fn pagerduty_events_keep_to_its_limits() {
 
 #[test]
 fn slack_messages_mention_nobody() {
-    let chat = notifier(&Channel::Webhook { url: String::new() });
+    let chat = notifier(&super::tests::webhook(None));
     for body in bodies(|message| slack::message(&chat, message, "")) {
         let body = body.to_string();
         assert!(!["<!", "<@", "<#"].iter().any(|mention| body.contains(mention)), "{body}");

@@ -31,7 +31,21 @@ pub(super) fn message(news: NotificationKind) -> Notification {
 pub(super) fn notifier(channel: &Channel) -> Notifier {
     let (name, channel) = (name("ops"), channel.clone());
     let policy = protocol::document::Policy::default();
-    Notifier { name, channel, title: None, text: None, body: None, policy }
+    Notifier {
+        name,
+        channel,
+        title: None,
+        text: None,
+        body: None,
+        policy,
+        client: Default::default(),
+        quotes: true,
+    }
+}
+
+pub(super) fn webhook(secret: Option<Name>) -> Channel {
+    let (url, method) = (Where::At("http://h/x".to_owned()), "POST".to_owned());
+    Channel::Webhook(WebhookRequest { url, method, headers: Default::default(), secret })
 }
 
 fn posted(channel: &Channel, news: NotificationKind) -> (Post, Value) {
@@ -48,7 +62,7 @@ fn posted_by(notifier: &Notifier, news: NotificationKind) -> (Post, Value) {
 #[test]
 fn pagerduty_event_is_triggered_and_resolved_with_the_same_key() {
     let channel = Channel::PagerDuty {
-        url: "https://events.pagerduty.com/v2/enqueue".to_owned(),
+        url: Where::At("https://events.pagerduty.com/v2/enqueue".to_owned()),
         routing_key: name("pd"),
         severity: None,
     };
@@ -89,7 +103,7 @@ fn mentions_in_slack_messages_are_escaped() {
 
 #[test]
 fn values_in_a_custom_json_body_are_escaped() {
-    let channel = Channel::SignedWebhook { url: "http://h/x".to_owned(), secret: name("hook") };
+    let channel = webhook(Some(name("hook")));
     let body = Template::parse(r#"{"what": {"why": "{why}", "empty": "{step}"}}"#).unwrap();
     let own = Notifier { body: Some(body), ..notifier(&channel) };
     let (post, body) = posted_by(&own, NotificationKind::Called);
@@ -112,14 +126,8 @@ async fn notifier_command_gets_json_on_stdin_and_its_error_is_reported() {
     let tell = async |script: &str, timeout: Duration| {
         let command = Command::Script(script.to_owned());
         let channel = Channel::Command { command, timeout };
-        send(
-            &http,
-            &secrets,
-            &notifier(&channel).to_spec(),
-            &message(NotificationKind::Called),
-            &cancel,
-        )
-        .await
+        send(&http, &secrets, &notifier(&channel), &message(NotificationKind::Called), &cancel)
+            .await
     };
     let file = dir.path().join("told");
     let script = format!("cat > {}; echo paged $HEARTEN_HOST", file.display());
@@ -142,7 +150,7 @@ fn webhook_signature_matches_the_rfc_4231_test_vector() {
     // RFC 4231, test case 2.
     let known = "sha256=5bdcc146bf60754e6a042426089575c75a003f089d2739839dec58b964ec3843";
     assert_eq!(signature("Jefe", b"what do ya want for nothing?"), known);
-    let signed = Channel::SignedWebhook { url: "http://h/x".to_owned(), secret: name("hook") };
+    let signed = webhook(Some(name("hook")));
     let (post, body) = posted(&signed, NotificationKind::Asked);
     assert_eq!(post.headers, [(SIGNATURE, signature("s3cret of hook", &post.body))]);
     assert_eq!((&body["event"], &body["key"]), (&json!("approval"), &json!("prod/INC-42/2")));
@@ -150,8 +158,11 @@ fn webhook_signature_matches_the_rfc_4231_test_vector() {
 
 #[test]
 fn ntfy_priority_is_lower_when_the_incident_is_resolved() {
-    let channel =
-        Channel::Ntfy { url: "https://ntfy.sh/x".to_owned(), token: Some(name("t")), priority: 5 };
+    let channel = Channel::Ntfy {
+        url: Where::At("https://ntfy.sh/x".to_owned()),
+        token: Some(name("t")),
+        priority: 5,
+    };
     let header = |post: &Post, key: &str| {
         post.headers.iter().find(|(name, _)| *name == key).map(|(_, value)| value.clone())
     };

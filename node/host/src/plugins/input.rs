@@ -1,20 +1,12 @@
 //! Builds the input of a plugin: one JSON object on standard input.
 
 use crate::{checks::tools::Tools, plugins::phase::Phase};
-use protocol::document::{
-    Setting,
-    spec::{CheckSpec, PluginSpec},
-};
+use protocol::document::{Check, Setting, spec::PluginSpec};
 use serde_json::{Map, Value, json};
 
 const SCHEMA: u32 = 1;
 
-pub(super) async fn of(
-    phase: Phase,
-    check: &CheckSpec,
-    probe: &PluginSpec,
-    tools: &Tools,
-) -> Vec<u8> {
+pub(super) async fn of(phase: Phase, check: &Check, probe: &PluginSpec, tools: &Tools) -> Vec<u8> {
     let mut facts = Map::new();
     for kind in &probe.facts {
         facts.insert(kind.as_str().to_owned(), tools.facts.as_json(*kind).await);

@@ -27,10 +27,7 @@ use crate::{
 };
 pub use output::{Answer, Evidence};
 use protocol::{
-    document::{
-        command::Command,
-        spec::{CheckSpec, PluginSpec},
-    },
+    document::{Check, command::Command, spec::PluginSpec},
     types::verdict::Verdict,
 };
 use std::time::{Duration, Instant};
@@ -62,7 +59,7 @@ pub struct PhaseRun {
 /// Masks the output before it is cut or quoted. The answer stays unchanged, for later phases.
 pub async fn run_phase(
     phase: Phase,
-    (check, probe): (&CheckSpec, &PluginSpec),
+    (check, probe): (&Check, &PluginSpec),
     environment: &Environment,
     tools: &Tools,
     timeout: Duration,
@@ -125,7 +122,7 @@ pub async fn run_phase(
 
 /// Runs a check whose probe is a plugin.
 pub(super) async fn scan(
-    check: &CheckSpec,
+    check: &Check,
     probe: &PluginSpec,
     environment: &Environment,
     tools: &Tools,

@@ -24,7 +24,10 @@ use kill_events::KillEvents;
 use parking_lot::Mutex;
 use protocol::{
     agent::Observation,
-    document::spec::{CheckSpec, ContainerSpec, ProbeSpec, UnitSpec},
+    document::{
+        Check, Probe,
+        spec::{ContainerSpec, UnitSpec},
+    },
     service::End,
     types::{health_report::STARTING, id::Name, verdict::Verdict},
 };
@@ -70,7 +73,7 @@ struct Sources {
 }
 
 struct Watch {
-    check: CheckSpec,
+    check: Check,
     task: AbortOnDropHandle<()>,
     since: Instant,
     burst: u32,
@@ -106,7 +109,7 @@ impl ServiceWatch {
     }
 
     /// Watches the service of a check that has just run, unless that is done already.
-    pub fn follow(&self, check: &CheckSpec, verdict: Verdict) {
+    pub fn follow(&self, check: &Check, verdict: Verdict) {
         let kind = check.probe.kind();
         let is_up = matches!(verdict, Verdict::Pass | Verdict::Warn) && check.items().is_none();
         if kind != "unit" && !(is_up && ["process", "http", "tcp", "container"].contains(&kind)) {
@@ -146,7 +149,7 @@ impl ServiceWatch {
     }
 
     /// Asks systemd why the service of a check fails. It is not broken while systemd restarts it.
-    pub async fn explain_run(&self, check: &CheckSpec, run: &mut CheckRun) -> Option<Observation> {
+    pub async fn explain_run(&self, check: &Check, run: &mut CheckRun) -> Option<Observation> {
         let unit = self
             .watches
             .lock()
@@ -179,10 +182,10 @@ impl Sources {
     }
 
     /// Returns whether the end was a crash, or `None` if there is nothing to wait for.
-    async fn wait(&self, check: &CheckSpec, service: &Mutex<Service>) -> Option<bool> {
+    async fn wait(&self, check: &Check, service: &Mutex<Service>) -> Option<bool> {
         if check.probe.kind() == "unit" {
             return self.follow_units(check).await;
-        } else if let ProbeSpec::Container(probe) = &check.probe {
+        } else if let Probe::Container(probe) = &check.probe {
             return self.wait_for_container(probe).await;
         }
         let kills = self.kills.get_or_init(KillEvents::listen);
@@ -212,10 +215,10 @@ impl Sources {
     }
 
     /// The check itself finds out whether a unit has crashed.
-    async fn follow_units(&self, check: &CheckSpec) -> Option<bool> {
+    async fn follow_units(&self, check: &Check) -> Option<bool> {
         let mut stops = self.facts.systemd().events();
         let (items, mut name) = (check.items(), check.name.item().map(str::to_owned));
-        if let (ProbeSpec::Unit(UnitSpec { name: written, .. }), None, None) =
+        if let (Probe::Unit(UnitSpec { name: written, .. }), None, None) =
             (&check.probe, items, &name)
         {
             // The name can be an alias, or lack its type.

@@ -6,15 +6,15 @@ use crate::{
     system::{Facts, processes::Process, sockets},
 };
 use node_disk::blocking::run_blocking;
-use protocol::document::spec::{ProbeSpec, ProcessSpec};
+use protocol::document::{Probe, spec::ProcessSpec};
 use std::{net::UdpSocket, path::Path};
 
 /// A check that needs more processes is only partly watched.
 const WATCHED_MAX: usize = 16;
 
 /// `None` if there are none on this host, or if the agent may not see them.
-pub(super) async fn processes(facts: &Facts, probe: &ProbeSpec) -> Option<Vec<Process>> {
-    if let ProbeSpec::Process(probe) = probe {
+pub(super) async fn processes(facts: &Facts, probe: &Probe) -> Option<Vec<Process>> {
+    if let Probe::Process(probe) = probe {
         oldest(facts, probe).await
     } else {
         Some(vec![listener(facts, probe).await?])
@@ -37,13 +37,13 @@ fn sort_by_age(processes: &mut [Process]) {
 }
 
 /// The address that a check connects to.
-pub(crate) fn address(probe: &ProbeSpec) -> Option<String> {
-    let address = if let ProbeSpec::Http(probe) = probe {
+pub(crate) fn address(probe: &Probe) -> Option<String> {
+    let address = if let Probe::Http(probe) = probe {
         match parse_url(&probe.url) {
             Ok(url) => format!("{}:{}", url.host_str()?, url.port_or_known_default()?),
             Err(_) => probe.url.clone(),
         }
-    } else if let ProbeSpec::Tcp(probe) = probe {
+    } else if let Probe::Tcp(probe) = probe {
         probe.address.clone()
     } else {
         return None;
@@ -64,7 +64,7 @@ pub(crate) fn sockets_at(proc: &Path, address: &str) -> Vec<u64> {
     }
 }
 
-async fn listener(facts: &Facts, probe: &ProbeSpec) -> Option<Process> {
+async fn listener(facts: &Facts, probe: &Probe) -> Option<Process> {
     let (address, proc) = (address(probe)?, facts.places().proc.clone());
     let inodes = run_blocking(move || sockets_at(&proc, &address));
     let inodes = inodes.await.ok().filter(|inodes| !inodes.is_empty())?;

@@ -16,7 +16,7 @@ use crate::{
     system::{Facts, sockets::Queues},
 };
 use node_disk::blocking::run_blocking;
-use protocol::document::spec::CheckSpec;
+use protocol::document::Check;
 use protocol_watch::{Clients, Health, Run, Sample, Timer, WorkSample};
 use std::{
     net::SocketAddr,
@@ -66,7 +66,7 @@ struct Sampler {
 
 pub(crate) async fn examine(
     facts: &Facts,
-    check: &CheckSpec,
+    check: &Check,
     subject: Subject,
 ) -> Result<Health, String> {
     let (mut sampler, proc) =
@@ -113,7 +113,7 @@ pub(crate) async fn examine(
 }
 
 /// Adds the metrics of the sample that [`examine`] has just taken.
-pub(crate) async fn with_usage(facts: &Facts, check: &CheckSpec, run: CheckRun) -> CheckRun {
+pub(crate) async fn with_usage(facts: &Facts, check: &Check, run: CheckRun) -> CheckRun {
     let usage = facts.run_memory().lock::<Sampler>(check).await.usage;
     let kibibytes = usage.memory_bytes.map(|it| u32::try_from(it >> 10).unwrap_or(u32::MAX));
     let memory = kibibytes.map(|it| (f64::from(it) / 102.4).round() / 10.0);
@@ -127,7 +127,7 @@ pub(crate) async fn with_usage(facts: &Facts, check: &CheckSpec, run: CheckRun) 
 /// For a container that doesn't run. Its clients show whether it is still needed.
 pub(crate) async fn examine_ended(
     facts: &Facts,
-    check: &CheckSpec,
+    check: &Check,
     key: &str,
     is_removed: bool,
 ) -> Result<Health, String> {
@@ -206,7 +206,7 @@ impl Sampler {
         Clients { own, open, asked: self.attempts.take() }
     }
 
-    fn judge(&mut self, facts: &Facts, check: &CheckSpec, key: &str, sample: Sample) -> Health {
+    fn judge(&mut self, facts: &Facts, check: &Check, key: &str, sample: Sample) -> Health {
         let health = facts.services().judge(&check.name, key, sample);
         self.attempts.watch(&facts.services().ask(|it| it.lost_ports(key)));
         health

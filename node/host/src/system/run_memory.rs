@@ -1,7 +1,7 @@
 //! The state that a check keeps from one run to the next, such as its place in a log.
 
 use parking_lot::Mutex;
-use protocol::document::spec::CheckSpec;
+use protocol::document::Check;
 use std::{any::Any, collections::BTreeMap, sync::Arc, time::Instant};
 use tokio::sync::{OwnedMutexGuard, Semaphore};
 
@@ -25,7 +25,7 @@ impl RunMemory {
     /// Waits until no other run of this check uses the value. A changed check starts anew.
     pub(crate) async fn lock<T: Default + Send + 'static>(
         &self,
-        check: &CheckSpec,
+        check: &Check,
     ) -> OwnedMutexGuard<T> {
         let value = {
             let mut slots = self.slots.lock();
@@ -44,7 +44,7 @@ impl RunMemory {
     /// Runs blocking work with the value. If the kernel hangs, later runs wait without a thread.
     pub(crate) async fn blocking<T: Default + Send + 'static, R: Send + 'static>(
         &self,
-        check: &CheckSpec,
+        check: &Check,
         work: impl FnOnce(&mut T) -> Result<R, String> + Send + 'static,
     ) -> Result<R, String> {
         let mut value = self.lock::<T>(check).await;

@@ -232,7 +232,7 @@ pub(super) async fn sign_in(shared: State<Arc<Shared>>, body: Body) -> Answer {
     let (backend, key, code) = (&*shared.backend, key(&form)?, form.text("code"));
     let origin = |url: &str| reqwest::Url::parse(url).ok().map(|url| url.origin());
     let done: Vec<_> = form.text("done").split(',').filter_map(origin).collect();
-    let mut left = backend.agent().ledger().documents().web_urls();
+    let mut left = backend.agent().ledger().settings().web_urls.clone();
     let has_several = left.len() > 1;
     left.retain(|url| {
         has_several && !done.is_empty() && origin(url).is_some_and(|origin| !done.contains(&origin))

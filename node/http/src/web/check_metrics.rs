@@ -39,7 +39,7 @@ pub(super) fn register(
         // An old value would hide that the check no longer reports it.
         let fresh_for = agent
             .ledger()
-            .check_spec_for(me, &name.base())
+            .check_for(me, &name.base())
             .map(|check| check.stale_after)
             .unwrap_or_default();
         for latest in metrics

@@ -18,7 +18,7 @@ use node_api::views::{
 use node_host::survey::Survey;
 use protocol::{
     agent::Agent,
-    document::spec::CheckSpec,
+    document::Check,
     history::Period,
     types::{
         id::{IncidentId, Name, PeerId},
@@ -69,7 +69,7 @@ pub(super) fn period(agent: &Agent, now: Timestamp, query: &Parameters) -> Perio
     chosen.unwrap_or_else(|| if is_young() { Period::Hour } else { Period::Day })
 }
 
-pub(super) fn shown_hosts(agent: &Agent, check: &CheckSpec, query: &Parameters) -> ShownHosts {
+pub(super) fn shown_hosts(agent: &Agent, check: &Check, query: &Parameters) -> ShownHosts {
     let (mut all, wanted) = (hosts_running(agent, check), query.text("q").to_lowercase());
     let chosen = all
         .iter()
@@ -103,7 +103,7 @@ pub(super) fn chosen_service(
 /// The hosts whose load a page shows.
 fn surveyed(agent: &Agent, uri: &Uri, query: &Parameters) -> Vec<PeerId> {
     let check = uri.path().strip_prefix("/checks/").and_then(|name| Name::parse(name).ok());
-    if let Some(check) = check.and_then(|name| agent.ledger().documents().check_spec(&name)) {
+    if let Some(check) = check.and_then(|name| agent.ledger().documents().check(&name)) {
         let has_service = |peer: &PeerId| !services_of(agent, *peer, &check.name).is_empty();
         return Vec::from_iter(shown_hosts(agent, check, query).charted.filter(has_service));
     }
@@ -144,7 +144,7 @@ fn questions(agent: &Agent, uri: &Uri, query: &Parameters) -> Option<(Vec<PeerId
     }
     let name = Name::parse(uri.path().strip_prefix("/checks/")?).ok()?;
     let ShownHosts { mut rows, charted, .. } =
-        shown_hosts(agent, agent.ledger().documents().check_spec(&name)?, query);
+        shown_hosts(agent, agent.ledger().documents().check(&name)?, query);
     rows.extend(charted.filter(|peer| !rows.contains(peer)));
     Some((rows, Some(name)))
 }

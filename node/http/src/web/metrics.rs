@@ -218,7 +218,7 @@ fn count_mesh(registry: &mut Registry, agent: &Agent, status: &StatusView, at: T
     let results =
         up.filter_map(|host| agent.view().report(host.id)).flat_map(|report| &report.checks);
     // A compromised host could invent checks.
-    let results = results.filter(|(name, _)| ledger.documents().check_spec(name).is_some());
+    let results = results.filter(|(name, _)| ledger.documents().check(name).is_some());
     let results =
         results.map(|(name, state)| labels!(check = name, verdict = state.verdict.as_str()));
     registry.register("check_results", "Hosts by check and verdict", counted(results));

@@ -121,6 +121,6 @@ impl HostProof {
         };
         let found =
             sources.iter().flat_map(parse).flatten().find(|one| one.document.key() == self.key);
-        found.filter(|one| one.spec().check_scope(&origin.terms.scope).is_ok())
+        found.filter(|one| one.document.check_scope(&origin.terms.scope).is_ok())
     }
 }

@@ -8,14 +8,11 @@ use super::{
 use crate::{
     AgentlessHost,
     schema::{DURATION, Value, table},
-    table_macro::extends,
 };
 
 table! {
     /// A host without an agent. Its repairs run through a surgeon of Hospital, or over ssh.
-    AGENTLESS = "[[agentless]]" => AgentlessHostSpec {
-        agentless_host: AgentlessHost = agentless_host,
-    };
+    AGENTLESS = "[[agentless]]" => AgentlessHost = agentless_host;
     /// The name of the host.
     name: NAME, required = true, example = "old-db";
     /// Its labels.
@@ -27,8 +24,6 @@ table! {
     /// How long a step waits until the surgeon asks for it.
     claim_within: DURATION, default = "5m";
 }
-
-extends!(AgentlessHostSpec.agentless_host: AgentlessHost);
 
 fn agentless_host(reader: &mut Reader<'_, '_>) -> Option<AgentlessHost> {
     Some(AgentlessHost {

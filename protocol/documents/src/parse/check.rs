@@ -1,15 +1,17 @@
 //! Reads a `[[check]]`, and reports the keys that contradict each other.
 
 use crate::{
-    Check,
-    check::Override,
-    parse::{overrides::overrides, part::Part, reader::Reader},
+    Check, Override, Probe,
+    parse::{
+        overrides::overrides,
+        part::{Part, Spelling},
+        reader::Reader,
+    },
     spec::{
-        ProbeSpec, ServiceSpec,
-        check::{CheckSpec, OverrideSpec, every, stale_after},
+        ServiceSpec,
+        check::{every, stale_after},
         field::FromTable,
     },
-    stored::from_check_spec::written_check,
 };
 use protocol_types::{id::Name, time::format_span};
 use std::collections::BTreeMap;
@@ -26,9 +28,8 @@ const NOT_RUN: [&str; 8] = [
     "pass_after",
 ];
 
-/// Returns the spec, and the form in which it is stored.
-pub(super) fn check(reader: &mut Reader<'_, '_>) -> Option<(CheckSpec, Check)> {
-    let spec = CheckSpec::from_table(reader);
+pub(super) fn check(reader: &mut Reader<'_, '_>) -> Option<(Check, Spelling)> {
+    let spec = Check::from_table(reader);
     if let Some(spec) = &spec {
         check_kind(reader, spec);
         check_binding(reader, spec);
@@ -37,16 +38,25 @@ pub(super) fn check(reader: &mut Reader<'_, '_>) -> Option<(CheckSpec, Check)> {
     check_dependencies(reader);
     let overrides = overrides(reader, spec.as_ref().map(|spec| &spec.probe), check);
     let mut spec = spec?;
-    let mut stored = written_check(&spec, reader);
-    for (selector, own, own_stored) in overrides {
-        spec.overrides.push(OverrideSpec { selector: selector.clone(), check: own });
-        stored.overrides.push(Override { selector, check: own_stored });
+    let mut spelling = spelling(reader);
+    for (selector, check, own) in overrides {
+        spec.overrides.push(Override { selector, check });
+        spelling.overrides.push(own);
     }
-    Some((spec, stored))
+    Some((spec, spelling))
+}
+
+fn spelling(check: &mut Reader<'_, '_>) -> Spelling {
+    let keys = ["headers", "answer_contains", "follow_redirects", "response_time", "tls"];
+    let has_status_list = check.value("status").is_some_and(|value| !value.is_integer());
+    let has_options = !check.written(&keys).is_empty()
+        || has_status_list
+        || check.table("process").is_some_and(|it| it.has("host_only") || it.has("children"));
+    Spelling { has_options, has_status_list, ..Spelling::default() }
 }
 
 /// Reports the keys that have no effect for this kind of check.
-fn check_kind(reader: &mut Reader<'_, '_>, spec: &CheckSpec) {
+fn check_kind(reader: &mut Reader<'_, '_>, spec: &Check) {
     let kind = spec.probe.kind();
     if let Some(key) = ["except", "max_items"].into_iter().find(|key| reader.has(key))
         && spec.items().is_none()
@@ -55,16 +65,16 @@ fn check_kind(reader: &mut Reader<'_, '_>, spec: &CheckSpec) {
         reader.complain(key, &format!("\"{key}\" has no effect without a pattern"), Some(&hint));
     }
     for key in reader.written(&["unusual", "ahead"]) {
-        if matches!(spec.probe, ProbeSpec::Http(_) | ProbeSpec::Tcp(_)) {
+        if matches!(spec.probe, Probe::Http(_) | Probe::Tcp(_)) {
             reader.needs_format(6, key);
         } else if !spec.probe.has_metrics() {
             let message = format!("\"{key}\" has no effect, because \"{kind}\" has no metrics");
             reader.complain(key, &message, Some("leave it out"));
         }
     }
-    let useless = if let ProbeSpec::Aggregate(_) = spec.probe {
+    let useless = if let Probe::Aggregate(_) = spec.probe {
         &NOT_RUN[..5]
-    } else if let ProbeSpec::Job(_) = spec.probe {
+    } else if let Probe::Job(_) = spec.probe {
         &NOT_RUN[..]
     } else {
         &[]
@@ -76,11 +86,11 @@ fn check_kind(reader: &mut Reader<'_, '_>, spec: &CheckSpec) {
 }
 
 /// Reports `each`, `service` and `*` where they could never work.
-fn check_binding(reader: &mut Reader<'_, '_>, spec: &CheckSpec) {
+fn check_binding(reader: &mut Reader<'_, '_>, spec: &Check) {
     let kind = spec.probe.kind();
-    let target = if let ProbeSpec::Tcp(tcp) = &spec.probe {
+    let target = if let Probe::Tcp(tcp) = &spec.probe {
         Some(tcp.address.as_str())
-    } else if let ProbeSpec::Smart(smart) = &spec.probe {
+    } else if let Probe::Smart(smart) = &spec.probe {
         Some(smart.device.as_str())
     } else {
         spec.probe.item()

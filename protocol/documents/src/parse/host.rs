@@ -8,16 +8,13 @@ use super::{
 use crate::{
     Host,
     schema::{Value, table},
-    table_macro::extends,
+    spec::field::FromTable,
 };
 use protocol_types::id::{LABELS_MAX, Labels};
 
 table! {
     /// What you say about a host. Other hosts believe only this, and not what the host reports about itself.
-    HOST = "[[host]]" => HostSpec {
-        host: Host = host,
-        standing_approvals: Vec<StandingApproval> = |host| host.each("approve_always", |_, one| StandingApproval::from_table(one)).into_iter().collect(),
-    };
+    HOST = "[[host]]" => Host = host;
     /// The name of the host. It may join later.
     name: NAME, required = true, example = "db-1";
     /// Labels that win over those in the `hearten.toml` of the host. Steps on other hosts see only these.
@@ -30,14 +27,17 @@ table! {
     approve_always: Value::Tables(&APPROVE_ALWAYS, 64), since = 9, example = "[{ service = \"shop.service\", repair = \"restart\" }]";
 }
 
-extends!(HostSpec.host: Host);
-
 fn host(reader: &mut Reader<'_, '_>) -> Option<Host> {
+    let standing_approvals = reader
+        .each("approve_always", |_, one| StandingApproval::from_table(one))
+        .into_iter()
+        .collect::<Option<_>>();
     Some(Host {
         name: reader.name("name")?,
         labels: labels(reader),
         address: reader.text("address").and_then(|address| address.parse().ok()),
         description: reader.string("description"),
+        standing_approvals: standing_approvals?,
     })
 }
 

@@ -7,8 +7,6 @@ use super::{
 use crate::{
     Ladder, LadderLevel, Scope,
     schema::{DURATION_OR_ZERO, Form, Value, table, words},
-    spec::field::FromTable,
-    table_macro::extends,
 };
 use protocol_types::{id::Name, silence::Silence};
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,11 +19,7 @@ const SCOPE: Value =
 table! {
     /// A ladder restores a whole environment. It runs the highest level that a failing check needs, and then
     /// all levels below it.
-    LADDER = "[[ladder]]" => LadderSpec {
-        ladder: Ladder = ladder,
-        /// In the order of the levels of the ladder.
-        level_specs: Vec<LevelSpec> = level_specs,
-    };
+    LADDER = "[[ladder]]" => Ladder = ladder;
     /// The name of the ladder.
     name: NAME, required = true, example = "shop";
     /// The hosts of the environment. Default: all hosts.
@@ -40,7 +34,7 @@ table! {
 
 table! {
     /// One level of a ladder.
-    LEVEL = "[[ladder.level]]" => LevelSpec {};
+    LEVEL = "[[ladder.level]]";
     /// 1 is the widest level. There are no gaps.
     number: Value::Number { min: 1, max: 32 }, required = true, example = "1";
     /// The name of the level.
@@ -55,15 +49,6 @@ table! {
     /// A host that doesn't respond needs this level: `agent-down` (only its agent is gone), `unreachable`
     /// (nothing on the host answers), or `silent` for both.
     host: Value::Choice(&words(&Silence::WORDS)), example = "unreachable";
-}
-
-extends!(LadderSpec.ladder: Ladder);
-
-fn level_specs(reader: &mut Reader<'_, '_>) -> Option<Vec<LevelSpec>> {
-    let numbered = reader
-        .each("level", |_, table| Some((table.number("number")?, LevelSpec::from_table(table)?)));
-    let by_number: BTreeMap<u32, LevelSpec> = numbered.into_iter().collect::<Option<_>>()?;
-    Some(by_number.into_values().collect())
 }
 
 fn ladder(reader: &mut Reader<'_, '_>) -> Option<Ladder> {

@@ -4,7 +4,6 @@ use super::reader::Reader;
 use crate::{
     Bounds, Limits,
     schema::{Value, table},
-    table_macro::extends,
 };
 
 const COUNT: Value = Value::Number { min: 1, max: 100_000 };
@@ -12,9 +11,7 @@ const PERCENT: Value = Value::Number { min: 1, max: 100 };
 
 table! {
     /// Limits for repairs in the whole mesh. If several limits apply, the strictest one counts.
-    LIMITS = "[limits]" => LimitsSpec {
-        limits: Limits = limits,
-    };
+    LIMITS = "[limits]" => Limits = limits;
     /// The number of hosts that are repaired at the same time.
     at_once: COUNT, example = "2";
     /// The number of repairs that start within an hour.
@@ -29,7 +26,7 @@ table! {
     /// Separate limits for the hosts of each value of a label.
     per_label: Value::Map(&Value::Table(&BOUNDS)), example = "{ role = { at_once = 1 } }";
     /// A host without a quorum still starts its own crashed services. These limits don't hold such starts back.
-    starts_without_quorum -> bool: Value::Boolean, since = 8, default = "false", example = "true";
+    starts_without_quorum: Value::Boolean, since = 8, default = "false", example = "true";
 }
 
 table! {
@@ -47,11 +44,13 @@ table! {
     at_once_per_zone: COUNT, example = "1";
 }
 
-extends!(LimitsSpec.limits: Limits);
-
 fn limits(reader: &mut Reader<'_, '_>) -> Option<Limits> {
     let per_label = reader.each("per_label", |label, table| (label.to_owned(), bounds(table)));
-    Some(Limits { mesh: bounds(reader), per_label: per_label.into_iter().collect() })
+    Some(Limits {
+        mesh: bounds(reader),
+        per_label: per_label.into_iter().collect(),
+        starts_without_quorum: reader.boolean("starts_without_quorum"),
+    })
 }
 
 pub(super) fn bounds(table: &Reader<'_, '_>) -> Bounds {

@@ -7,7 +7,6 @@ use super::{
 use crate::{
     Maintenance, Schedule,
     schema::{DURATION, Value, table},
-    table_macro::extends,
 };
 use protocol_types::{
     schedule::{
@@ -19,9 +18,7 @@ use protocol_types::{
 
 table! {
     /// During maintenance, nothing is repaired, and silent hosts open no incident.
-    MAINTENANCE = "[[maintenance]]" => MaintenanceSpec {
-        maintenance: Maintenance = maintenance,
-    };
+    MAINTENANCE = "[[maintenance]]" => Maintenance = maintenance;
     /// The name of the maintenance.
     name: NAME, required = true, example = "backups";
     /// The hosts. Default: all hosts.
@@ -39,8 +36,6 @@ table! {
     /// How long a recurring maintenance lasts.
     lasts: DURATION, needs = "cron", example = "2h";
 }
-
-extends!(MaintenanceSpec.maintenance: Maintenance);
 
 fn maintenance(reader: &mut Reader<'_, '_>) -> Option<Maintenance> {
     let once = reader.has("from") || reader.has("until");

@@ -36,12 +36,7 @@ pub(super) const KINDS: [(&str, DocumentKind); 11] = [
 
 table! {
     /// Settings of the mesh itself.
-    MESH = "[mesh]" => SettingsSpec {
-        settings: MeshSettings = mesh,
-        check_in_client: ClientSpec = |mesh| Some(ClientSpec::below(mesh, "check_in")),
-        has_storm_calm: bool = |mesh| Some(mesh.has("storm_calm")),
-        web_urls: Vec<String> = |mesh| Some(web_urls(mesh).collect()),
-    };
+    MESH = "[mesh]" => MeshSettings = mesh;
     /// The highest number of voters in the Raft group: 1, 3, 5 or 7.
     voters_max: Value::Number { min: 1, max: 7 }, default = "5";
     /// A voter that is silent for this long loses its vote to another host. A restart must be shorter.
@@ -63,16 +58,16 @@ table! {
     /// If a rule keeps a repair on hold for this long, people are notified.
     notify_on_hold: Value::Duration { min: Duration::from_secs(1), max: DAY }, default = "5m";
     /// An alert without an end expires if its sender doesn't repeat it for this long.
-    alerts_expire_after -> Duration: Value::Duration { min: Duration::from_secs(1), max: DURATION_MAX }, since = 6, default = "25h";
+    alerts_expire_after: Value::Duration { min: Duration::from_secs(1), max: DURATION_MAX }, since = 6, default = "25h";
     /// How many incidents the mesh keeps in memory. Above it, or above 96 MiB, the oldest closed ones are deleted.
     keep_incidents: Value::Number { min: 100, max: 100_000 }, default = "100000";
     /// How long a budget for steps with `without_quorum` is valid. Other repairs may have to wait this long for
     /// the budget of an unreachable host.
     budget_lifetime: Value::Duration { min: Duration::from_secs(10), max: DAY }, default = "15m";
     /// Recipes only start what has crashed, and only restart what is frozen. They ask before any other repair.
-    ask_before_healing -> bool: Value::Boolean, since = 9, default = "false";
+    ask_before_healing: Value::Boolean, since = 9, default = "false";
     /// Sends no weekly letter.
-    no_letter -> bool: Value::Boolean, since = 9, default = "false";
+    no_letter: Value::Boolean, since = 9, default = "false";
     /// Ignores the labels that hosts report about themselves. Only those in `[[host]]` documents count.
     signed_labels: Value::Boolean, default = "false";
     /// The address of the web interface, or a list of up to eight. Notifications link to the first one that is up.
@@ -119,6 +114,7 @@ table! {
 }
 
 fn mesh(reader: &mut Reader<'_, '_>) -> Option<MeshSettings> {
+    let check_in_client = ClientSpec::below(reader, "check_in");
     let voters_max = reader.number("voters_max")?;
     if voters_max.is_multiple_of(2) {
         let hint = "an even number of voters survives no more failures than one voter less";
@@ -153,12 +149,17 @@ fn mesh(reader: &mut Reader<'_, '_>) -> Option<MeshSettings> {
         budget_lifetime: reader.duration("budget_lifetime")?,
         silences: reader.table("silences").and_then(|table| silences(&table)),
         signed_labels: reader.boolean("signed_labels"),
-        web_url: web_urls(reader).next(),
+        web_urls: reader
+            .texts("web_url")
+            .into_iter()
+            .map(|url| url.trim_end_matches('/').to_owned())
+            .collect(),
+        check_in_client,
+        has_storm_calm: reader.has("storm_calm"),
+        alerts_expire_after: reader.duration("alerts_expire_after")?,
+        ask_before_healing: reader.boolean("ask_before_healing"),
+        no_letter: reader.boolean("no_letter"),
     })
-}
-
-fn web_urls<'a>(reader: &Reader<'a, '_>) -> impl Iterator<Item = String> + use<'a> {
-    reader.texts("web_url").into_iter().map(|url| url.trim_end_matches('/').to_owned())
 }
 
 fn silences(table: &Reader<'_, '_>) -> Option<SilencePolicy> {

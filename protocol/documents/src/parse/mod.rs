@@ -40,13 +40,12 @@ mod test;
 mod test_job;
 
 use crate::{
-    Document,
+    Check, Document,
     bundle::{BUNDLE_BYTES_MAX, Source},
-    parse::part::{Parsed, Part},
+    parse::part::{Parsed, Part, Spelling},
     problem::{Lines, Problem, Problems, Report, did_you_mean, quoted, shown},
     schema::Table,
-    spec::{Spec, check::CHECK, field::FromTable},
-    stored::from_spec::written_document,
+    spec::{check::CHECK, field::FromTable},
     test::Test,
 };
 use protocol_types::feature::Feature;
@@ -68,7 +67,7 @@ struct Walk<'l> {
 struct Draft {
     offset: usize,
     document: Document,
-    spec: Spec,
+    spelling: Spelling,
     parts: BTreeMap<Part, usize>,
 }
 
@@ -80,6 +79,18 @@ struct Draft {
 /// fault is guesswork.
 pub fn parse(source: &Source) -> Result<Vec<Parsed>, Problems> {
     read(source, None).map(|(documents, _tests)| documents)
+}
+
+/// The check with these keys, which come from our own code.
+///
+/// # Panics
+/// If they are not valid.
+pub fn check_of(keys: &str) -> Check {
+    let source = Source { file: "check".to_owned(), text: format!("[[check]]\n{keys}") };
+    match parse(&source).map(|mut all| all.remove(0).document) {
+        Ok(Document::Check(check)) => check,
+        other => panic!("{keys} is no check: {other:?}"),
+    }
 }
 
 /// Reads the tests of one file, in the order of the text.
@@ -138,7 +149,7 @@ pub(crate) fn read(
         let parts = draft.parts.into_iter().map(|(part, at)| (part, lines.place(at))).collect();
         Parsed {
             document: draft.document,
-            spec: draft.spec,
+            spelling: draft.spelling,
             file: Arc::clone(&file),
             line,
             column,
@@ -227,34 +238,43 @@ impl Walk<'_> {
             }
             _ => BTreeMap::new(),
         };
-        let mut stored = None;
-        let spec = match word {
-            "check" => check::check(reader).map(|(spec, check)| {
-                stored = Some(Document::Check(check));
-                Spec::Check(spec)
+        let mut spelling = Spelling {
+            has_options: word == "notifier" && !reader.written(&["method", "headers"]).is_empty(),
+            has_later_settings: match word {
+                "notifier" => reader.has("quotes"),
+                "mesh" => {
+                    reader.has("alerts_expire_after")
+                        || reader.value("web_url").is_some_and(|value| value.is_array())
+                }
+                _ => false,
+            },
+            ..Spelling::default()
+        };
+        let document = match word {
+            "check" => check::check(reader).map(|(check, own)| {
+                spelling = own;
+                Document::Check(check)
             }),
-            "runbook" => FromTable::from_table(reader).map(Spec::Runbook),
-            "ladder" => FromTable::from_table(reader).map(Spec::Ladder),
-            "notifier" => FromTable::from_table(reader).map(Spec::Notifier),
-            "limits" => FromTable::from_table(reader).map(Spec::Limits),
-            "mesh" => FromTable::from_table(reader).map(Spec::Mesh),
-            "maintenance" => FromTable::from_table(reader).map(Spec::Maintenance),
-            "host" => FromTable::from_table(reader).map(Spec::Host),
-            "agentless" => FromTable::from_table(reader).map(Spec::AgentlessHost),
-            "stream" => FromTable::from_table(reader).map(Spec::Stream),
-            "secret" => FromTable::from_table(reader).map(Spec::Secret),
-            "remove" => mesh_settings::remove(reader).map(Spec::Remove),
+            "runbook" => FromTable::from_table(reader).map(Document::Runbook),
+            "ladder" => FromTable::from_table(reader).map(Document::Ladder),
+            "notifier" => FromTable::from_table(reader).map(Document::Notifier),
+            "limits" => FromTable::from_table(reader).map(Document::Limits),
+            "mesh" => FromTable::from_table(reader).map(Document::Mesh),
+            "maintenance" => FromTable::from_table(reader).map(Document::Maintenance),
+            "host" => FromTable::from_table(reader).map(Document::Host),
+            "agentless" => FromTable::from_table(reader).map(Document::AgentlessHost),
+            "stream" => FromTable::from_table(reader).map(Document::Stream),
+            "secret" => FromTable::from_table(reader).map(Document::Secret),
+            "remove" => mesh_settings::remove(reader).map(Document::Remove),
             _ => {
                 self.tests.extend(test::test(reader, &self.file, self.lines));
                 None
             }
         };
-        let both =
-            spec.map(|spec| (stored.unwrap_or_else(|| written_document(&spec, reader)), spec));
         let offset = table.offset;
         parts.extend(self.report.secret_in_url.take().map(|at| (Part::SecretInUrl, at)));
         parts.extend(self.report.newer_key.take().map(|key| (Part::Newer(key), offset)));
-        self.drafts.extend(both.map(|(document, spec)| Draft { offset, document, spec, parts }));
+        self.drafts.extend(document.map(|document| Draft { offset, document, spelling, parts }));
     }
 }
 

@@ -15,7 +15,6 @@ use crate::{
     notifier::{Service, ServiceChannel, WebhookRequest},
     schema::{DURATION_MAX, Value, table, words},
     spec::connection::{ClientSpec, PROXY},
-    table_macro::extends,
 };
 use std::time::Duration;
 
@@ -55,10 +54,7 @@ const KINDS: [(&str, Kind); 13] = [
 
 table! {
     /// A notifier sends notifications through one channel, or selects other notifiers by routes.
-    NOTIFIER = "[[notifier]]" => NotifierSpec {
-        notifier: Notifier = notifier,
-        client: ClientSpec = |reader| Some(client(reader)),
-    };
+    NOTIFIER = "[[notifier]]" => Notifier = notifier;
     /// The name of the notifier.
     name: NAME, required = true, example = "ops";
     /// The channel.
@@ -121,7 +117,7 @@ table! {
     /// The text, with placeholders.
     text: TEMPLATE, example = "{why}. {explain}";
     /// Quotes the lines of checks, steps and the journal that explain the problem.
-    quotes -> bool: Value::Boolean, since = 6, default = "true";
+    quotes: Value::Boolean, since = 6, default = "true";
     /// Repeats the notification at this interval until someone acknowledges the incident.
     repeat: Value::Duration { min: Duration::from_secs(60), max: DURATION_MAX }, example = "4h";
     /// Another notifier that is used if no one acknowledges the incident in time.
@@ -144,9 +140,8 @@ const NOT_FOR_ROUTES: [&str; 7] =
 const URL: (&str, &str) = ("url", "write url = \"https://…\"");
 const TOKEN: (&str, &str) = ("token", "write token = \"secret:NAME\"");
 
-extends!(NotifierSpec.notifier: Notifier);
-
 fn notifier(reader: &mut Reader<'_, '_>) -> Option<Notifier> {
+    let (client, quotes) = (client(reader), reader.boolean("quotes"));
     let kind = reader.choice("kind", &KINDS)?;
     let required: &[(&str, &str)] = match kind {
         Kind::Service(Service::Discord | Service::Teams) => &[URL],
@@ -189,7 +184,16 @@ fn notifier(reader: &mut Reader<'_, '_>) -> Option<Notifier> {
     let template = |key| Template::parse(reader.text(key)?).ok();
     let (title, text, body) = (template("title"), template("text"), template("body"));
     let name = reader.name("name")?;
-    Some(Notifier { name, channel: channel(reader, kind)?, title, text, body, policy })
+    Some(Notifier {
+        name,
+        channel: channel(reader, kind)?,
+        title,
+        text,
+        body,
+        policy,
+        client,
+        quotes,
+    })
 }
 
 /// The `ca` of a mail server is in its channel.
@@ -211,30 +215,29 @@ fn channel(reader: &mut Reader<'_, '_>, kind: Kind) -> Option<Channel> {
     if secret_url.is_some() && matches!(kind, Kind::Ntfy | Kind::PagerDuty) {
         reader.needs_format(7, "url");
     }
-    let (url, is_secret) = (reader.string("url"), secret_url.is_some());
-    let address = secret_url.or_else(|| url.clone().map(Where::At));
+    let is_secret = secret_url.is_some();
+    let address = secret_url.or_else(|| reader.string("url").map(Where::At));
     Some(match kind {
         Kind::Webhook => {
             if is_secret {
                 reader.needs_format(6, "url");
             }
-            let request = WebhookRequest {
+            Channel::Webhook(WebhookRequest {
                 url: address?,
                 method: reader.string("method")?,
                 headers: headers(reader),
                 secret: reader.secret("secret"),
-            };
-            Channel::webhook(request, reader.has("method") || reader.has("headers"))
+            })
         }
         Kind::Slack => Channel::Slack { url: address? },
         Kind::Service(service) => Channel::Service(service_channel(reader, service, address)?),
         Kind::PagerDuty => Channel::PagerDuty {
-            url: url.unwrap_or_else(|| PAGERDUTY.to_owned()),
+            url: address.unwrap_or_else(|| Where::At(PAGERDUTY.to_owned())),
             routing_key: reader.secret("routing_key")?,
             severity: reader.string("severity"),
         },
         Kind::Ntfy => Channel::Ntfy {
-            url: url?,
+            url: address?,
             token: reader.secret("token"),
             priority: reader.number("priority")?,
         },

@@ -4,12 +4,7 @@
 //! all rules apply to the result. A host uses only one override, so no combination is unvalidated.
 
 use super::reader::{Reader, long_form};
-use crate::{
-    Selector,
-    problem::quoted,
-    schema::Table,
-    spec::{CheckSpec, ProbeSpec},
-};
+use crate::{Check, Probe, Selector, problem::quoted, schema::Table};
 use toml::de::{DeTable, DeValue};
 
 /// Keys that must be the same on all hosts, because the leader or other documents rely on them.
@@ -18,9 +13,9 @@ const FIXED: [&str; 6] = ["name", "where", "service_hours", "depends_on", "overr
 /// Reads the overrides of a check. `read` reads the check that results from one of them.
 pub(super) fn overrides<T>(
     check: &mut Reader<'_, '_>,
-    probe: Option<&ProbeSpec>,
-    read: impl Fn(&mut Reader<'_, '_>) -> Option<(CheckSpec, T)>,
-) -> Vec<(Selector, CheckSpec, T)> {
+    probe: Option<&Probe>,
+    read: impl Fn(&mut Reader<'_, '_>) -> Option<(Check, T)>,
+) -> Vec<(Selector, Check, T)> {
     if check.has("override") && check.has("from") {
         let message = "\"override\" cannot be combined with \"from\", because all hosts must run the same check";
         check.complain("override", message, Some("leave one of them out"));

@@ -1,13 +1,13 @@
 //! What a table of a file becomes: a document, a removal, or a test.
 
-use crate::{Document, problem::Problem, spec::Spec};
+use crate::{Document, problem::Problem};
 use std::{collections::BTreeMap, sync::Arc};
 
 /// A document, and where it stands in the text.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Parsed {
     pub document: Document,
-    pub(crate) spec: Spec,
+    pub spelling: Spelling,
     pub file: Arc<str>,
     /// The line of its header, counted from 1.
     pub line: usize,
@@ -16,11 +16,18 @@ pub struct Parsed {
     pub(crate) parts: BTreeMap<Part, (usize, usize)>,
 }
 
-impl Parsed {
-    pub const fn spec(&self) -> &Spec {
-        &self.spec
-    }
+/// Which keys a text has, even if they only repeat a default. The stored form of its document depends on that.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Spelling {
+    /// The options of a request, a connection or a process.
+    pub has_options: bool,
+    pub has_status_list: bool,
+    /// `quotes`, `alerts_expire_after`, or a list in `web_url`.
+    pub has_later_settings: bool,
+    pub overrides: Vec<Self>,
+}
 
+impl Parsed {
     /// Whether the document is a check that says in which time zone its job runs.
     pub fn has_time_zone(&self) -> bool {
         self.parts.contains_key(&Part::TimeZone)

@@ -7,28 +7,22 @@ use super::{
     params::{self, PARAM},
     part::Part,
     reader::Reader,
-    step::{self, STEP, StepSpec},
+    step::STEP,
 };
 use crate::{
     Breaker, LOCAL_STEPS_MAX, Mode, On, OnUnknown, Repeat, Rollout, Runbook, Severity, Step,
     problem::{did_you_mean, quoted},
     schema::{DURATION, DURATION_OR_ZERO, Value, table, words},
-    table_macro::extends,
+    spec::field::FromTable,
 };
 use protocol_types::{silence::Silence, verdict::Verdict};
-use std::{collections::BTreeMap, time::Duration};
+use std::collections::BTreeMap;
 
 const VERDICTS: [(&str, Verdict); 2] = [("warn", Verdict::Warn), ("fail", Verdict::Fail)];
 
 table! {
     /// A runbook says what to do about a trigger: evidence to collect, then steps from gentle to drastic.
-    RUNBOOK = "[[runbook]]" => RunbookSpec {
-        /// What an incident stores.
-        plan: Runbook = plan,
-        trigger: TriggerSpec = |runbook| TriggerSpec::from_table(&mut runbook.table("on")?),
-        /// In the order of the steps of the plan.
-        step_specs: Vec<StepSpec> = |runbook| runbook.each("step", |_, step| StepSpec::from_table(step)).into_iter().collect(),
-    };
+    RUNBOOK = "[[runbook]]" => Runbook = runbook;
     /// The name of the runbook.
     name: NAME, required = true, example = "restart-web";
     /// The trigger.
@@ -73,14 +67,14 @@ table! {
 
 table! {
     /// The trigger of a runbook.
-    ON = "on", one_of = &["check", "host", "ladder", "operator"] => TriggerSpec {};
+    ON = "on", one_of = &["check", "host", "ladder", "operator"];
     /// A check that warns or fails.
     check: NAME, example = "web-alive";
     /// The lowest verdict that triggers the runbook.
     verdict: Value::Choice(&words(&VERDICTS)), default = "warn", needs = "check";
     /// How long the service may take to start. Until the check has passed once, it starts no repair for this
     /// time after each start of the agent. Default: `2m`, and only after a boot.
-    start_delay -> Option<Duration>: DURATION_OR_ZERO, since = 6, needs = "check", example = "10m";
+    start_delay: DURATION_OR_ZERO, needs = "check", example = "10m";
     /// A host that doesn't respond: `agent-down` (only its agent is gone), `unreachable` (nothing on the
     /// host answers), or `silent` for both.
     host: Value::Choice(&words(&Silence::WORDS)), example = "silent";
@@ -108,23 +102,19 @@ table! {
     within: DURATION_OR_ZERO, default = "10m";
 }
 
-extends!(RunbookSpec.plan: Runbook);
-
-impl RunbookSpec {
-    pub fn step_spec(&self, name: &str) -> Option<&StepSpec> {
-        self.step_specs.get(self.steps.iter().position(|step| step.name == name)?)
-    }
-}
-
 pub(super) fn parts(reader: &mut Reader<'_, '_>) -> BTreeMap<Part, usize> {
     let steps = reader.each("step", |_, step| step.offset_of("notify"));
     (0..).map(Part::Step).zip(steps).chain([(Part::On, reader.offset_of("on"))]).collect()
 }
 
-fn plan(reader: &mut Reader<'_, '_>) -> Option<Runbook> {
+fn runbook(reader: &mut Reader<'_, '_>) -> Option<Runbook> {
     let (on, mildest) = on(reader).unzip();
+    let start_delay = reader.table("on").and_then(|on| on.duration("start_delay"));
+    if start_delay.is_some() {
+        reader.needs_format(6, "start_delay");
+    }
     let steps: Vec<Step> =
-        reader.each("step", |_, step| step::step(step)).into_iter().flatten().collect();
+        reader.each("step", |_, step| Step::from_table(step)).into_iter().flatten().collect();
     if !reader.has("step") {
         let hint = "write [[runbook.step]] with name = \"…\" and run = \"…\" below it";
         reader.complain("step", "the runbook has no step", Some(hint));
@@ -141,9 +131,10 @@ fn plan(reader: &mut Reader<'_, '_>) -> Option<Runbook> {
         params: params::params(reader),
         bounds: reader.table("limits").map(|table| bounds(&table)).unwrap_or_default(),
         breaker: reader.table("breaker").and_then(|table| breaker(&table)),
-        repeat: reader.table("repeat").and_then(|table| repeat(&table)).unwrap_or_default(),
+        repeat: reader.table("repeat").and_then(|table| repeat(&table)),
         name: reader.name("name")?,
         on: on?,
+        start_delay,
         mildest: mildest?,
         selector: reader.selector("where"),
         severity: reader.choice("severity", &Severity::WORDS),
@@ -206,7 +197,7 @@ fn check_steps(reader: &mut Reader<'_, '_>, steps: &[Step]) {
 fn on(reader: &mut Reader<'_, '_>) -> Option<(On, Verdict)> {
     let table = reader.table("on")?;
     let on = if table.has("check") {
-        On::of_check(table.name("check")?, table.duration("start_delay"))
+        On::Check(table.name("check")?)
     } else if table.has("host") {
         On::Peer(table.choice("host", &Silence::WORDS)?)
     } else if table.has("ladder") {
@@ -224,6 +215,5 @@ fn breaker(table: &Reader<'_, '_>) -> Option<Breaker> {
 }
 
 fn repeat(table: &Reader<'_, '_>) -> Option<Repeat> {
-    let repeat = Repeat { times: table.number("times")?, within: table.duration("within")? };
-    Some(repeat.written())
+    Some(Repeat { times: table.number("times")?, within: table.duration("within")? })
 }

@@ -4,7 +4,6 @@ use super::{forms::NAME, reader::Reader};
 use crate::{
     schema::{Form, Value, table},
     secret::{SealedValue, Secret, SharedValue},
-    table_macro::extends,
 };
 
 const SEALED: Value = Value::Text(&Form::secret("an encrypted value", |text| {
@@ -19,22 +18,23 @@ const SHARED: Value = Value::Text(&Form::secret("an encrypted value", |text| {
 
 table! {
     /// A value that only some hosts can decrypt. `hearten secret set` writes this document.
-    SECRET = "[[secret]]" => SecretSpec {
-        secret: Secret = secret,
-    };
+    SECRET = "[[secret]]" => Secret = secret;
     /// Other documents refer to it as `secret:NAME`.
     name: NAME, required = true, example = "smtp";
     /// The value, encrypted once.
-    value -> Option<SharedValue>: SHARED, since = 7, example = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
+    value: SHARED, since = 7, example = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
     /// For each host, its public key and what is encrypted for it: the key to `value`, or else the value itself.
     recipients: Value::Map(&SEALED), required = true, example = "{}";
 }
-
-extends!(SecretSpec.secret: Secret);
 
 fn secret(reader: &mut Reader<'_, '_>) -> Option<Secret> {
     reader.needs_format(6, "recipients");
     let recipients = reader.strings("recipients").into_iter();
     let recipients = recipients.map(|(host, text)| Some((host, SealedValue::parse(&text)?)));
-    Some(Secret { name: reader.name("name")?, recipients: recipients.collect::<Option<_>>()? })
+    let value = reader.text("value").and_then(SharedValue::parse);
+    Some(Secret {
+        name: reader.name("name")?,
+        value,
+        recipients: recipients.collect::<Option<_>>()?,
+    })
 }

@@ -16,7 +16,6 @@ use crate::{
     },
 };
 use protocol_types::feature::Feature;
-use protocol_types::format::Format;
 use std::{collections::BTreeMap, time::Duration};
 
 /// Each try of a waiting step is written to the log.
@@ -36,9 +35,7 @@ const STEP_NAME: Value = Value::Text(&Form::new("1 to 64 printable characters", 
 
 table! {
     /// Steps are tried in order, from gentle to drastic. After each step, the trigger is checked again.
-    STEP = "[[runbook.step]]", one_of = &ACTIONS => StepSpec {
-        client: ClientSpec = |step| Some(ClientSpec::below(step, "http")),
-    };
+    STEP = "[[runbook.step]]", one_of = &ACTIONS => Step = step;
     /// The name of the step, which the incident shows.
     name: STEP_NAME, required = true, example = "restart nginx";
     /// A script for `/bin/sh`, or a list with a program and its arguments.
@@ -64,7 +61,7 @@ table! {
     timeout: DURATION, default = "60s";
     /// How long the step may take to have an effect. Nothing else is done to the host during this time. Default:
     /// the next step waits up to `30s` after a successful step, and other repairs of the host don't wait.
-    settle -> Option<Duration>: DURATION_OR_ZERO, example = "10s";
+    settle: DURATION_OR_ZERO, example = "10s";
     /// `idempotent` steps can safely run twice. Steps that run `once` never run again in the same incident.
     effect: Value::Choice(&words(&EFFECTS)), example = "idempotent";
     /// The step is idempotent and only acts on its own host. A host with a budget may run it while the mesh has
@@ -93,7 +90,7 @@ table! {
     reboot: Value::Boolean, default = "false";
     /// The step installs the host anew. It gets `$HEARTEN_JOIN_TOKEN`, with which the new machine takes the
     /// place of the old one. An admin has to sign the runbook.
-    replaces_host -> bool: Value::Boolean, default = "false", needs = "run";
+    replaces_host: Value::Boolean, default = "false", needs = "run";
     /// The neighbors that can run the step.
     where: Value::Selector, example = "{ reaches = \"bmc\" }";
     /// How many neighbors try the step, one after the other, until one succeeds.
@@ -103,7 +100,7 @@ table! {
     /// Their primary group. Default: the group of the `user`.
     group: ACCOUNT, example = "adm";
     /// The permissions that the files of the commands don't get. Default: `"022"`.
-    umask -> Option<Octal>: UMASK, since = 6, needs = "run", example = "077";
+    umask: UMASK, since = 6, needs = "run", example = "077";
     /// The commands cannot gain privileges, for example with `sudo`. Default: `true` if `user` is set.
     no_new_privs: Value::Boolean, example = "true";
     /// Limits the memory, the processes and other resources of the commands.
@@ -162,15 +159,8 @@ pub(crate) const BODY: Value = Value::Text(&Form::new("a text of up to 64 KiB", 
     no_reason(text.len() <= BODY_BYTES_MAX)
 }));
 
-impl StepSpec {
-    /// `None` if the commands keep the umask of the agent, which is 077. With the default, services
-    /// can read the files that a step creates.
-    pub fn umask_in(&self, format: Format) -> Option<u32> {
-        format.has(Feature::StepOptions).then(|| self.umask.map_or(0o022, |mask| mask.0))
-    }
-}
-
-pub(crate) fn step(reader: &mut Reader<'_, '_>) -> Option<Step> {
+fn step(reader: &mut Reader<'_, '_>) -> Option<Step> {
+    let client = ClientSpec::below(reader, "http");
     let action = action(reader);
     let repair = action.as_ref().and_then(Action::command).and_then(RepairCommand::of);
     if matches!(repair.and_then(RepairCommand::repair), Some(Repair::Revive | Repair::Heal)) {
@@ -230,7 +220,7 @@ pub(crate) fn step(reader: &mut Reader<'_, '_>) -> Option<Step> {
         action: action?,
         by,
         timeout: reader.duration("timeout")?,
-        settle: Step::stored_settle(settle),
+        settle,
         effect,
         retry,
         on_unknown,
@@ -245,6 +235,9 @@ pub(crate) fn step(reader: &mut Reader<'_, '_>) -> Option<Step> {
         privileges: privileges::privileges(reader),
         secrets: privileges::secrets(reader),
         without_quorum,
+        umask: reader.text("umask").and_then(Octal::parse).map(|mask| mask.0),
+        replaces_host: reader.boolean("replaces_host"),
+        client,
     })
 }
 
@@ -268,8 +261,7 @@ fn check_local(reader: &mut Reader<'_, '_>, by: By, effect: Effect) {
 
 fn action(reader: &mut Reader<'_, '_>) -> Option<Action> {
     if reader.has("run") {
-        let umask = reader.text("umask").and_then(Octal::parse).map(|mask| mask.0);
-        Some(Action::run(reader.command("run")?, umask, reader.boolean("replaces_host")))
+        reader.command("run").map(Action::Run)
     } else if reader.has("notify") {
         reader.name("notify").map(Action::Notify)
     } else if reader.has("http") {

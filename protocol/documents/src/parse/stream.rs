@@ -8,7 +8,6 @@ use super::{
 use crate::{
     Begin, Case, Mapping, Mechanism, Stream, Tls,
     schema::{Form, Value, table, words},
-    table_macro::extends,
 };
 use protocol_types::alert::LABELS_MAX;
 
@@ -27,9 +26,7 @@ const LABEL: Value =
 
 table! {
     /// A Kafka topic. Its messages raise and clear alerts. The leader reads it.
-    STREAM = "[[stream]]" => StreamSpec {
-        stream: Stream = stream,
-    };
+    STREAM = "[[stream]]" => Stream = stream;
     /// The name of the stream.
     name: NAME, required = true, example = "events";
     /// The kind of stream.
@@ -74,8 +71,6 @@ table! {
     /// The accepted values.
     is: Value::List(&SHORT_TEXT, 100), required = true, example = "[\"PROBLEM\"]";
 }
-
-extends!(StreamSpec.stream: Stream);
 
 fn stream(reader: &mut Reader<'_, '_>) -> Option<Stream> {
     let tls = reader.boolean("tls");

@@ -1,7 +1,7 @@
 //! `[[check]]`: the keys that all kinds of checks have.
 
 use crate::{
-    Ahead, Check, Selector, ServiceHours, Severity, Unusual,
+    Ahead, Probe, Selector, ServiceHours, Severity, Unusual,
     parse::{
         anomaly::{AHEAD, UNUSUAL, VERDICT, ahead, unusual},
         forms::{NAME, SHORT_TEXT},
@@ -12,7 +12,7 @@ use crate::{
     spec::{
         connection,
         each::{EACH, EachSpec},
-        kinds::{self, ProbeSpec},
+        kinds,
         service::{SERVICE, ServiceName, ServiceSpec},
     },
 };
@@ -20,8 +20,8 @@ use protocol_types::id::{Labels, Name};
 use std::{collections::BTreeSet, time::Duration};
 
 table! {
-    COMMON = "[[check]]" => CheckSpec {
-        probe: ProbeSpec = ProbeSpec::read,
+    COMMON = "[[check]]" => Check {
+        probe: Probe = Probe::read,
         selector: Selector = |check| Some(check.selector("where")),
         service_hours: Option<Box<ServiceHours>> = |check| Some(service_hours(check)),
         every: Duration = |check| Some(every(check)),
@@ -29,7 +29,7 @@ table! {
         unusual: Option<Unusual> = |check| Some(unusual(check)),
         ahead: Option<Box<Ahead>> = |check| Some(ahead(check, every(check)).map(Box::new)),
         /// Use [`Self::for_host`] to read a value that an override can change.
-        overrides: Vec<OverrideSpec> = |_| Some(Vec::new()),
+        overrides: Vec<Override> = |_| Some(Vec::new()),
     };
     /// The name of the check. Runbooks and other checks refer to it.
     name -> Name: NAME, required = true, example = "web-alive";
@@ -116,26 +116,32 @@ pub(crate) const CHECK: Table = Table {
 
 /// A check with other values for a group of hosts.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct OverrideSpec {
+pub struct Override {
     pub selector: Selector,
     /// The complete check. It has the same name, kind, hosts and dependencies, and no overrides.
-    pub check: CheckSpec,
+    pub check: Check,
 }
 
-impl CheckSpec {
+impl Check {
+    /// Default time between two runs.
+    pub const EVERY: Duration = Duration::from_secs(30);
+
+    /// How often alerts are evaluated if no new ones arrive. This is needed for alerts that expire.
+    pub const ALERT_EVERY: Duration = Duration::from_secs(5);
+
     /// How many bad runs in a row change the verdict.
     pub fn runs_to_fail(&self) -> u32 {
-        let is_event = matches!(self.probe, ProbeSpec::Alert(_) | ProbeSpec::Log(_));
+        let is_event = matches!(self.probe, Probe::Alert(_) | Probe::Log(_));
         self.fail_after.unwrap_or(if is_event { 1 } else { 2 })
     }
 
     /// The service whose state the check follows. `None` for a check that only lists its items.
     pub fn watched_service(&self) -> Option<ServiceName> {
         let own = self.name.item().or(self.probe.item()).filter(|name| !name.contains('*'));
-        if matches!(self.probe, ProbeSpec::Work(_)) {
+        if matches!(self.probe, Probe::Work(_)) {
             return own.map(ServiceName::parse);
         }
-        let implied = matches!(self.probe, ProbeSpec::Listener(_)).then_some(&ServiceSpec::Own);
+        let implied = matches!(self.probe, Probe::Listener(_)).then_some(&ServiceSpec::Own);
         match self.service.as_ref().or(implied)? {
             ServiceSpec::Named(name) => Some(name.clone()),
             ServiceSpec::Own if self.has_containers() => {
@@ -146,7 +152,7 @@ impl CheckSpec {
     }
 
     fn has_containers(&self) -> bool {
-        matches!(self.probe, ProbeSpec::Container(_))
+        matches!(self.probe, Probe::Container(_))
             || self.each.as_ref().is_some_and(|each| !each.container.is_empty())
     }
 
@@ -163,7 +169,7 @@ impl CheckSpec {
 
     /// Whether the leader makes the verdict, and not the affected host.
     pub const fn is_judged_by_leader(&self) -> bool {
-        self.from.is_some() || matches!(self.probe, ProbeSpec::Aggregate(_) | ProbeSpec::Job(_))
+        self.from.is_some() || matches!(self.probe, Probe::Aggregate(_) | Probe::Job(_))
     }
 
     /// The host that a check with `from` is about.
@@ -177,7 +183,7 @@ impl CheckSpec {
     }
 
     /// The first override that matches a host with these labels.
-    pub fn override_for(&self, labels: &Labels) -> Option<&OverrideSpec> {
+    pub fn override_for(&self, labels: &Labels) -> Option<&Override> {
         self.overrides.iter().find(|one| one.selector.fits(labels))
     }
 
@@ -202,7 +208,9 @@ pub(crate) fn every(check: &Reader<'_, '_>) -> Duration {
 
 pub(crate) fn stale_after(check: &Reader<'_, '_>) -> Duration {
     let timeout = check.duration("timeout").unwrap_or_default();
-    check.duration("stale_after").unwrap_or_else(|| Check::stale_after(every(check), timeout))
+    // Three intervals with their timeouts, plus the time to kill a program that doesn't stop.
+    let runs = every(check).saturating_add(timeout).saturating_mul(3);
+    check.duration("stale_after").unwrap_or(runs.saturating_add(Duration::from_secs(10)))
 }
 
 fn agree(table: &mut Reader<'_, '_>) -> Option<u32> {

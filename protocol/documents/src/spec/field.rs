@@ -5,7 +5,6 @@ use crate::{
     command::Command,
     host_probes::{CpuTime, ExitCodes},
     parse::{forms::parse_size, reader::Reader},
-    secret::SharedValue,
 };
 use protocol_types::{id::Name, service_status::ServiceStatus};
 use std::{collections::BTreeSet, time::Duration};
@@ -72,7 +71,6 @@ fields! { |table, key|
     BTreeSet<Name> = Some(table.names(key));
     Pattern = table.pattern(key);
     Command = table.command(key);
-    SharedValue = Self::parse(table.text(key)?);
     Size = parse_size(table.text(key)?).map(Self);
     Octal = Self::parse(table.text(key)?);
     CpuTime = table.choice(key, &Self::WORDS);

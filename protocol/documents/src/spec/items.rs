@@ -1,6 +1,6 @@
 //! Checks that cover many items: all units, containers or file systems that match a pattern.
 
-use crate::spec::{CheckSpec, EachSpec, ProbeSpec};
+use crate::{Check, Probe, spec::EachSpec};
 
 /// The default of `max_items`. The verdicts of so many items take a third of a health report.
 pub const ITEMS_USUAL: u32 = 100;
@@ -12,7 +12,7 @@ const ITEMS_FOUND: u32 = 1_000;
 #[derive(Debug, Clone, Copy)]
 pub struct ItemsSpec<'a> {
     /// The probe with the pattern in the place of a name.
-    pub probe: &'a ProbeSpec,
+    pub probe: &'a Probe,
     pub pattern: &'a str,
     /// Its patterns replace `pattern`, which then is the first of them.
     pub each: Option<&'a EachSpec>,
@@ -20,7 +20,7 @@ pub struct ItemsSpec<'a> {
     pub max: u32,
 }
 
-impl CheckSpec {
+impl Check {
     /// `None` if the check is about one thing.
     pub fn items(&self) -> Option<ItemsSpec<'_>> {
         let each = self.each.as_ref().filter(|_| self.is_unbound());
@@ -54,10 +54,7 @@ impl ItemsSpec<'_> {
     pub fn covers(&self, item: &str) -> bool {
         let is_unit = matches!(
             self.probe,
-            ProbeSpec::Unit(_)
-                | ProbeSpec::Listener(_)
-                | ProbeSpec::Work(_)
-                | ProbeSpec::Program(_)
+            Probe::Unit(_) | Probe::Listener(_) | Probe::Work(_) | Probe::Program(_)
         ) || self.each.is_some_and(|each| !each.unit.is_empty());
         let short = item.strip_suffix(".service").filter(|_| is_unit);
         let fits = |pattern: &str| {

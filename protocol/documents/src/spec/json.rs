@@ -1,7 +1,6 @@
 //! `json`: the values that an answer must have.
 
 use crate::{
-    network_probes::JsonTest,
     parse::{
         forms::JSON_POINTER,
         reader::Reader,
@@ -57,22 +56,6 @@ impl JsonSpec {
             table.complain("max", "\"max\" must not be less than \"min\"", None);
         }
         Some(Self { at: table.string("at")?, is: is?, min, max })
-    }
-
-    /// The stored form has only whole limits that are not negative.
-    pub(crate) fn to_stored(&self) -> JsonTest {
-        let whole = |limit: Option<Number>| limit?.0.to_string().parse().ok();
-        JsonTest {
-            at: self.at.clone(),
-            is: self.is.clone(),
-            min: whole(self.min),
-            max: whole(self.max),
-        }
-    }
-
-    pub(crate) fn of_released(JsonTest { at, is, min, max }: JsonTest) -> Self {
-        let [min, max] = [min, max].map(|limit| limit.map(|limit| Number(limit.into())));
-        Self { at, is, min, max }
     }
 }
 

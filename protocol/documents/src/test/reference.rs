@@ -5,9 +5,8 @@ use super::{About, Expected, Happens, Place, Test, What};
 use crate::{
     Check, Document, Jobs, Probe, Runbook, Step,
     bundle::Source,
-    parse::{parse, parse_tests},
+    parse::parse_tests,
     problem::{Problem, Problems, did_you_mean, quoted},
-    spec::Specs,
 };
 use protocol_types::{
     document_key::{DocumentKey, DocumentKind},
@@ -26,12 +25,10 @@ pub fn read_tests(
     for source in sources {
         tests.extend(parse_tests(source)?);
     }
-    let parsed = sources.iter().filter(|_| !tests.is_empty()).flat_map(parse).flatten();
-    let specs = &parsed.map(|one| (one.document.key(), one.spec)).collect();
     let mut found = Vec::new();
     let mut names: BTreeMap<&str, &Test> = BTreeMap::new();
     for test in &tests {
-        let mut reference = Reference { test, documents, specs, found: &mut found };
+        let mut reference = Reference { test, documents, found: &mut found };
         if let Some(first) = names.insert(&test.name, test) {
             let message = format!("there is another test of this name at {}", at(first));
             reference.complain(test.place, "name", &message, None);
@@ -52,8 +49,6 @@ fn runbook_in(document: &Document) -> Option<&Runbook> {
 struct Reference<'a> {
     test: &'a Test,
     documents: &'a BTreeMap<DocumentKey, Document>,
-    /// Those of the documents in the files.
-    specs: &'a Specs,
     found: &'a mut Vec<Problem>,
 }
 
@@ -73,12 +68,9 @@ impl<'a> Reference<'a> {
             if let Happens::Check { check, .. } = &given.what
                 && let Some(known) = self.check(given.place, "check", check)
             {
-                let key = DocumentKey { kind: DocumentKind::Check, name: known.name.clone() };
-                let written = self.specs.get(&key).and_then(|spec| spec.as_check());
-                let spec = written.cloned().unwrap_or_else(|| known.to_spec());
                 if let Some(item) = check
                     .item()
-                    .filter(|item| spec.variants().all(|one| one.for_item(item).is_none()))
+                    .filter(|item| known.variants().all(|one| one.for_item(item).is_none()))
                 {
                     let message = format!(
                         "check \"{}\" does not cover the item {}",

@@ -1,11 +1,9 @@
 //! Validates changed documents against all others: runbooks, their steps, ladders and removals.
 
 use crate::{
-    Action, By, Host, Ladder, On, Runbook, Scope,
+    Action, By, Check, Document, Documents, Host, Ladder, On, Runbook, Scope,
     parse::part::{Parsed, Part},
     problem::{PROBLEMS_KEPT, Problem, did_you_mean, shown},
-    spec::OnSpec,
-    spec::{CheckSpec, Spec, Specs},
 };
 use protocol_types::{
     document_key::{DocumentKey, DocumentKind},
@@ -23,15 +21,15 @@ pub(crate) struct Change<'a> {
     pub(crate) parsed: &'a [Parsed],
     /// Index in `parsed` for each key of the bundle.
     pub(crate) bundle: &'a BTreeMap<DocumentKey, usize>,
-    pub(crate) after: &'a Specs,
+    pub(crate) after: &'a Documents,
     /// All runbooks after the change, by the check that they handle.
     pub(crate) answering: &'a BTreeMap<Signal<'a>, Vec<&'a Runbook>>,
     /// All checks after the change whose job has a UUID, by its hash.
-    pub(crate) secrets: &'a BTreeMap<[u8; 32], Vec<&'a CheckSpec>>,
+    pub(crate) secrets: &'a BTreeMap<[u8; 32], Vec<&'a Check>>,
     /// The checks that depend on themselves after the change, each with its cycle.
     pub(crate) cycles: BTreeMap<&'a Name, String>,
     /// The documents that the bundle doesn't mention.
-    pub(crate) unchanged: Vec<(&'a DocumentKey, &'a Spec)>,
+    pub(crate) unchanged: Vec<(&'a DocumentKey, &'a Document)>,
 }
 
 impl Change<'_> {
@@ -86,16 +84,16 @@ impl Change<'_> {
             let earlier = self.bundle.get(&key).is_none_or(|other| *other < place);
             let is_signal = runbook.on.check().is_some() || matches!(runbook.on, On::Peer(_));
             let clash = is_signal
-                && other.on.is_like(&runbook.on)
+                && other.on == runbook.on
                 && other.priority == runbook.priority
                 && other.selector.overlaps(&runbook.selector);
             if other.name == runbook.name || !earlier || !clash {
                 continue;
             }
-            let signal = match runbook.on.spec() {
-                OnSpec::Check(check) => format!("check \"{check}\""),
-                OnSpec::Peer(silence) => format!("hosts that are {}", silence.as_str()),
-                OnSpec::Ladder(_) | OnSpec::Operator => continue,
+            let signal = match &runbook.on {
+                On::Check(check) => format!("check \"{check}\""),
+                On::Peer(silence) => format!("hosts that are {}", silence.as_str()),
+                On::Ladder(_) | On::Operator => continue,
             };
             let message = format!(
                 "{subject}: runbook \"{}\"{} handles {signal} as well, and both match the same hosts",
@@ -110,13 +108,13 @@ impl Change<'_> {
 
     /// How the host is silent that this runbook repairs. `None` if the host responds.
     fn silence(&self, runbook: &Runbook) -> Option<Silence> {
-        let name = match runbook.on.spec() {
-            OnSpec::Peer(silence) => return Some(*silence),
-            OnSpec::Ladder(ladder) => ladder.clone(),
-            OnSpec::Check(_) | OnSpec::Operator => return None,
+        let name = match &runbook.on {
+            On::Peer(silence) => return Some(*silence),
+            On::Ladder(ladder) => ladder.clone(),
+            On::Check(_) | On::Operator => return None,
         };
         let key = DocumentKey { kind: DocumentKind::Ladder, name };
-        let Some(Spec::Ladder(ladder)) = self.after.get(&key) else { return None };
+        let Some(Document::Ladder(ladder)) = self.after.get(&key) else { return None };
         // The leader runs the steps of the other levels.
         let mut levels = ladder.levels.iter().filter(|level| level.scope == Scope::Peer);
         levels.find(|level| level.runbook == runbook.name)?.host
@@ -138,7 +136,7 @@ impl Change<'_> {
         }
         let key = DocumentKey { kind: DocumentKind::Ladder, name: ladder.clone() };
         let message = match self.after.get(&key) {
-            Some(Spec::Ladder(known))
+            Some(Document::Ladder(known))
                 if known.levels.iter().any(|level| level.runbook == runbook.name) =>
             {
                 return;
@@ -166,12 +164,10 @@ impl Change<'_> {
             }
             let key = DocumentKey { kind: DocumentKind::Runbook, name: level.runbook.clone() };
             let fault = match self.after.get(&key) {
-                Some(Spec::Runbook(runbook)) => match runbook.on.spec() {
-                    OnSpec::Ladder(own) if *own == ladder.name => continue,
-                    OnSpec::Ladder(other) => format!("belongs to ladder \"{other}\""),
-                    OnSpec::Check(_) | OnSpec::Peer(_) | OnSpec::Operator => {
-                        "has another trigger".to_owned()
-                    }
+                Some(Document::Runbook(runbook)) => match &runbook.on {
+                    On::Ladder(own) if *own == ladder.name => continue,
+                    On::Ladder(other) => format!("belongs to ladder \"{other}\""),
+                    On::Check(_) | On::Peer(_) | On::Operator => "has another trigger".to_owned(),
                 },
                 Some(_) | None => "is not there".to_owned(),
             };
@@ -199,7 +195,7 @@ impl Change<'_> {
     /// validated separately.
     pub(crate) fn removal(&self, one: &Parsed, gone: &DocumentKey, problems: &mut Vec<Problem>) {
         for (key, document) in self.unchanged.iter().copied() {
-            if let Spec::Ladder(ladder) = document
+            if let Document::Ladder(ladder) = document
                 && ladder.levels.iter().any(|level| {
                     (gone.kind == DocumentKind::Check && level.checks.contains(&gone.name))
                         || (gone.kind == DocumentKind::Runbook && level.runbook == gone.name)
@@ -209,7 +205,7 @@ impl Change<'_> {
                 let hint = "remove or change that ladder together with it".to_owned();
                 problems.push(problem(one, None, Some("name"), message, Some(hint)));
             }
-            if let Spec::Check(check) = document
+            if let Document::Check(check) = document
                 && let Some(needs) = Self::needs(check, gone)
             {
                 let name = &check.name;
@@ -229,7 +225,7 @@ impl Change<'_> {
                 let hint = "remove or change that notifier together with it".to_owned();
                 problems.push(problem(one, None, Some("name"), message, Some(hint)));
             }
-            let Spec::Runbook(runbook) = document else { continue };
+            let Document::Runbook(runbook) = document else { continue };
             let answers =
                 gone.kind == DocumentKind::Check && runbook.on.check() == Some(&gone.name);
             let notifies = gone.kind == DocumentKind::Notifier
@@ -271,7 +267,7 @@ pub(crate) fn title(key: &DocumentKey) -> String {
     if key.kind.is_single() { kind.to_owned() } else { format!("{kind} \"{}\"", key.name) }
 }
 
-pub(crate) fn problem(
+pub fn problem(
     one: &Parsed,
     part: Option<Part>,
     key: Option<&str>,
@@ -288,7 +284,7 @@ pub(crate) fn problem(
 pub(crate) fn near(
     problems: &[Problem],
     name: &str,
-    documents: &Specs,
+    documents: &Documents,
     kind: DocumentKind,
 ) -> Option<String> {
     if problems.len() >= PROBLEMS_KEPT {

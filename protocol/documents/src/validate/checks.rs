@@ -1,10 +1,9 @@
 //! Validates how checks refer to each other: dependencies, aggregates, and the UUIDs of their jobs.
 
 use crate::{
-    Jobs,
+    Check, Document, Documents, Jobs, Probe,
     parse::part::{Parsed, Part},
     problem::Problem,
-    spec::{CheckSpec, ProbeSpec, Spec, Specs},
     validate::change::{Change, near, problem},
 };
 use protocol_types::{
@@ -14,8 +13,8 @@ use protocol_types::{
 use std::collections::BTreeMap;
 
 /// Returns the UUID hash and the name of the job that a check declares.
-fn secret(check: &CheckSpec) -> Option<([u8; 32], &str)> {
-    let ProbeSpec::Job(probe) = &check.probe else { return None };
+fn secret(check: &Check) -> Option<([u8; 32], &str)> {
+    let Probe::Job(probe) = &check.probe else { return None };
     match &probe.jobs {
         Jobs::Job(reservation) => Some((probe.uuid_sha256?, &reservation.name)),
         Jobs::Those(_) => None,
@@ -23,10 +22,10 @@ fn secret(check: &CheckSpec) -> Option<([u8; 32], &str)> {
 }
 
 /// All checks whose job has a UUID, by its hash.
-pub(super) fn secrets(documents: &Specs) -> BTreeMap<[u8; 32], Vec<&CheckSpec>> {
-    let mut secrets: BTreeMap<[u8; 32], Vec<&CheckSpec>> = BTreeMap::new();
+pub(super) fn secrets(documents: &Documents) -> BTreeMap<[u8; 32], Vec<&Check>> {
+    let mut secrets: BTreeMap<[u8; 32], Vec<&Check>> = BTreeMap::new();
     for document in documents.values() {
-        if let Spec::Check(check) = document
+        if let Document::Check(check) = document
             && let Some((hash, _)) = secret(check)
         {
             secrets.entry(hash).or_default().push(check);
@@ -40,7 +39,7 @@ impl Change<'_> {
         &self,
         place: usize,
         one: &Parsed,
-        check: &CheckSpec,
+        check: &Check,
         problems: &mut Vec<Problem>,
     ) {
         let subject = format!("check \"{}\"", check.name);
@@ -58,10 +57,7 @@ impl Change<'_> {
         for parent in &check.depends_on {
             let message = match self.check_named(parent) {
                 None => format!("{subject} depends on check \"{parent}\", which does not exist"),
-                Some(CheckSpec {
-                    probe: probe @ (ProbeSpec::Aggregate(_) | ProbeSpec::Job(_)),
-                    ..
-                }) => {
+                Some(Check { probe: probe @ (Probe::Aggregate(_) | Probe::Job(_)), .. }) => {
                     let kind = probe.kind();
                     format!(
                         "{subject} depends on \"{parent}\", but no host runs a check with \"{kind}\""
@@ -78,12 +74,12 @@ impl Change<'_> {
             let part = Some(Part::DependsOn);
             problems.push(problem(one, part, Some("depends_on"), message, None));
         }
-        if let ProbeSpec::Aggregate(aggregate) = &check.probe {
+        if let Probe::Aggregate(aggregate) = &check.probe {
             let message = match self.check_named(&aggregate.check) {
                 None => {
                     format!("{subject} counts check \"{}\", which does not exist", aggregate.check)
                 }
-                Some(CheckSpec { probe: ProbeSpec::Aggregate(_), .. }) => {
+                Some(Check { probe: Probe::Aggregate(_), .. }) => {
                     format!(
                         "{subject} counts \"{}\", which is an aggregate itself",
                         aggregate.check
@@ -99,9 +95,9 @@ impl Change<'_> {
 
     /// Returns another check whose job has the same UUID. If both are in this bundle, only the
     /// later one is reported.
-    fn of_same_secret(&self, place: usize, check: &CheckSpec) -> Option<&CheckSpec> {
+    fn of_same_secret(&self, place: usize, check: &Check) -> Option<&Check> {
         let (hash, job) = secret(check)?;
-        let earlier = |other: &CheckSpec| {
+        let earlier = |other: &Check| {
             let key = DocumentKey { kind: DocumentKind::Check, name: other.name.clone() };
             self.bundle.get(&key).is_none_or(|other| *other < place)
         };
@@ -113,11 +109,11 @@ impl Change<'_> {
     }
 
     /// Returns why an unchanged check still needs the removed document, or `None` if it doesn't.
-    pub(super) fn needs(check: &CheckSpec, gone: &DocumentKey) -> Option<&'static str> {
+    pub(super) fn needs(check: &Check, gone: &DocumentKey) -> Option<&'static str> {
         if gone.kind != DocumentKind::Check {
             return None;
         }
-        let counts = matches!(&check.probe, ProbeSpec::Aggregate(one) if one.check == gone.name);
+        let counts = matches!(&check.probe, Probe::Aggregate(one) if one.check == gone.name);
         match (check.depends_on.contains(&gone.name), counts) {
             (true, _) => Some("depends on it"),
             (false, true) => Some("counts it"),
@@ -125,10 +121,10 @@ impl Change<'_> {
         }
     }
 
-    pub(super) fn check_named(&self, name: &Name) -> Option<&CheckSpec> {
+    pub(super) fn check_named(&self, name: &Name) -> Option<&Check> {
         let key = DocumentKey { kind: DocumentKind::Check, name: name.clone() };
         match self.after.get(&key) {
-            Some(Spec::Check(check)) => Some(check),
+            Some(Document::Check(check)) => Some(check),
             Some(_) | None => None,
         }
     }

@@ -1,6 +1,6 @@
 //! Finds checks that depend on themselves, in linear time.
 
-use crate::spec::{CheckSpec, Spec, Specs};
+use crate::{Check, Document, Documents};
 use protocol_types::id::Name;
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 const NAMED_MAX: usize = 10;
 
 /// Finds at least one cycle if there is any. Returns a description for each check in the found ones.
-pub(super) fn cycles(documents: &Specs) -> BTreeMap<&Name, String> {
+pub(super) fn cycles(documents: &Documents) -> BTreeMap<&Name, String> {
     let mut left = tangled(documents);
     let mut found = BTreeMap::new();
     while let Some(mut name) = left.keys().next().copied() {
@@ -30,14 +30,13 @@ pub(super) fn cycles(documents: &Specs) -> BTreeMap<&Name, String> {
 }
 
 /// The checks from which a cycle can be reached, each with a parent that is one of them.
-fn tangled(documents: &Specs) -> BTreeMap<&Name, &Name> {
-    let checks: BTreeMap<&Name, &CheckSpec> =
-        documents
-            .values()
-            .filter_map(|one| {
-                if let Spec::Check(check) = one { Some((&check.name, check)) } else { None }
-            })
-            .collect();
+fn tangled(documents: &Documents) -> BTreeMap<&Name, &Name> {
+    let checks: BTreeMap<&Name, &Check> = documents
+        .values()
+        .filter_map(|one| {
+            if let Document::Check(check) = one { Some((&check.name, check)) } else { None }
+        })
+        .collect();
     let mut children: BTreeMap<&Name, Vec<&Name>> = BTreeMap::new();
     let mut parents_left: BTreeMap<&Name, usize> = BTreeMap::new();
     for (name, check) in &checks {

@@ -3,7 +3,7 @@
 
 use super::change::problem;
 use crate::{
-    Action, Document, Runbook,
+    Action, Document, Probe, Runbook,
     bundle::Source,
     parse::{
         parse,
@@ -11,7 +11,6 @@ use crate::{
     },
     problem::{Problem, shown},
     repair::RepairCommand,
-    spec::ProbeSpec,
 };
 use protocol_types::document_key::{DocumentKey, DocumentKind};
 use std::collections::BTreeMap;
@@ -29,7 +28,7 @@ pub fn impossible_steps(
         let Document::Check(check) = written.get(&key).copied().or(known.get(&key))? else {
             return None;
         };
-        (!matches!(check.to_spec().probe, ProbeSpec::Plugin(_))).then_some(key.name)
+        (!matches!(check.probe, Probe::Plugin(_))).then_some(key.name)
     };
     let mut problems = Vec::new();
     for one in &parsed {

@@ -17,14 +17,13 @@ mod single_results;
 pub use impossible_steps::impossible_steps;
 
 use crate::{
-    Document, Runbook,
+    Document, Documents, Runbook,
     bundle::{BUNDLE_BYTES_MAX, Bundle},
     parse::{self, part::Parsed},
     problem::{Problem, Problems, shown},
-    spec::{Spec, Specs},
     validate::change::{Change, Signal, near, problem, title},
 };
-use protocol_types::{codec, document_key::DocumentKey, format::Format};
+use protocol_types::{document_key::DocumentKey, format::Format};
 use std::collections::BTreeMap;
 
 pub const DOCUMENTS_MAX: usize = 10_000;
@@ -42,8 +41,7 @@ pub fn read_bundle(
     {
         return Err(misplaced);
     }
-    validate_specs(&Document::to_specs(current), &parsed)?;
-    Ok(stored_after(current, &parsed))
+    validate(current, &parsed)
 }
 
 /// Parses all files of a bundle.
@@ -81,51 +79,12 @@ pub fn parse_bundle_in(bundle: &Bundle, format: Format) -> Result<Vec<Parsed>, P
             (Err(found), none @ None) => *none = Some(found),
         }
     }
-    if let Some(problems) = problems {
-        return Err(problems);
-    }
-    // A short override is stored as a complete check, so it counts with that size.
-    for one in &parsed {
-        let Document::Check(check) = &one.document else { continue };
-        for copy in &check.overrides {
-            bytes = bytes.saturating_add(codec::encode(copy).len());
-            if bytes > BUNDLE_BYTES_MAX {
-                let message =
-                    format!("with their overrides the documents exceed {BUNDLE_BYTES_MAX} bytes");
-                let hint = Some("each override counts as a copy of its check".to_owned());
-                return Err(Problems::one(problem(one, None, Some("override"), message, hint)));
-            }
-        }
-    }
-    Ok(parsed)
+    problems.map_or(Ok(parsed), Err)
 }
 
 /// Validates changed documents against each other and against the existing ones. Returns the
 /// complete set after the change.
-pub fn validate(
-    current: &BTreeMap<DocumentKey, Document>,
-    parsed: &[Parsed],
-) -> Result<BTreeMap<DocumentKey, Document>, Problems> {
-    // The caller may have edited the documents.
-    let edited: Vec<Parsed> =
-        parsed.iter().map(|one| Parsed { spec: one.document.to_spec(), ..one.clone() }).collect();
-    validate_specs(&Document::to_specs(current), &edited)?;
-    Ok(stored_after(current, parsed))
-}
-
-/// The stored documents after a valid change.
-pub fn stored_after(
-    current: &BTreeMap<DocumentKey, Document>,
-    parsed: &[Parsed],
-) -> BTreeMap<DocumentKey, Document> {
-    let mut after = current.clone();
-    after.extend(parsed.iter().map(|one| (one.document.key(), one.document.clone())));
-    after.retain(|_, document| !matches!(document, Document::Remove(_)));
-    after
-}
-
-/// Like [`validate`], for specs.
-pub fn validate_specs(current: &Specs, parsed: &[Parsed]) -> Result<Specs, Problems> {
+pub fn validate(current: &Documents, parsed: &[Parsed]) -> Result<Documents, Problems> {
     let mut after = current.clone();
     let mut bundle: BTreeMap<DocumentKey, usize> = BTreeMap::new();
     let mut problems = Vec::new();
@@ -137,7 +96,7 @@ pub fn validate_specs(current: &Specs, parsed: &[Parsed]) -> Result<Specs, Probl
             problems.push(problem(one, None, Some("name"), message, None));
             continue;
         }
-        if let Spec::Remove(key) = &one.spec {
+        if let Document::Remove(key) = &one.document {
             if after.remove(key).is_none() {
                 let message = format!("there is no {} to remove", title(key));
                 let hint = near(&problems, key.name.as_str(), current, key.kind)
@@ -145,7 +104,7 @@ pub fn validate_specs(current: &Specs, parsed: &[Parsed]) -> Result<Specs, Probl
                 problems.push(problem(one, None, Some("name"), message, Some(hint)));
             }
         } else {
-            after.insert(key.clone(), one.spec.clone());
+            after.insert(key.clone(), one.document.clone());
         }
         bundle.insert(key, place);
         if after.len() > DOCUMENTS_MAX {
@@ -157,7 +116,7 @@ pub fn validate_specs(current: &Specs, parsed: &[Parsed]) -> Result<Specs, Probl
     if problems.is_empty() {
         let mut answering: BTreeMap<Signal<'_>, Vec<&Runbook>> = BTreeMap::new();
         for document in after.values() {
-            if let Spec::Runbook(runbook) = document {
+            if let Document::Runbook(runbook) = document {
                 answering.entry(runbook.on.check()).or_default().push(runbook);
             }
         }
@@ -173,19 +132,19 @@ pub fn validate_specs(current: &Specs, parsed: &[Parsed]) -> Result<Specs, Probl
         };
         for (place, one) in parsed.iter().enumerate() {
             change.single_results(one, &mut problems);
-            match &one.spec {
-                Spec::Runbook(runbook) => change.runbook(place, one, runbook, &mut problems),
-                Spec::Remove(key) => change.removal(one, key, &mut problems),
-                Spec::Ladder(ladder) => change.ladder(one, ladder, &mut problems),
-                Spec::Check(check) => change.check(place, one, check, &mut problems),
-                Spec::Notifier(notifier) => change.notifier(one, notifier, &mut problems),
-                Spec::Host(host) => change.host(one, host, &mut problems),
-                Spec::Limits(_)
-                | Spec::Mesh(_)
-                | Spec::Maintenance(_)
-                | Spec::Stream(_)
-                | Spec::Secret(_)
-                | Spec::AgentlessHost(_) => {}
+            match &one.document {
+                Document::Runbook(runbook) => change.runbook(place, one, runbook, &mut problems),
+                Document::Remove(key) => change.removal(one, key, &mut problems),
+                Document::Ladder(ladder) => change.ladder(one, ladder, &mut problems),
+                Document::Check(check) => change.check(place, one, check, &mut problems),
+                Document::Notifier(notifier) => change.notifier(one, notifier, &mut problems),
+                Document::Host(host) => change.host(one, host, &mut problems),
+                Document::Limits(_)
+                | Document::Mesh(_)
+                | Document::Maintenance(_)
+                | Document::Stream(_)
+                | Document::Secret(_)
+                | Document::AgentlessHost(_) => {}
             }
         }
     }

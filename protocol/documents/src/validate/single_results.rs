@@ -3,25 +3,22 @@
 
 use super::change::{Change, problem};
 use crate::{
-    Action, Collect, Runbook,
-    parse::part::Parsed,
-    problem::Problem,
-    spec::{CheckSpec, ProbeSpec, Spec},
+    Action, Check, Collect, Document, Probe, Runbook, parse::part::Parsed, problem::Problem,
 };
 use protocol_types::{document_key::DocumentKey, id::Name};
 
 impl Change<'_> {
     /// Reports the conflicts that this document is part of, on either side.
     pub(crate) fn single_results(&self, one: &Parsed, problems: &mut Vec<Problem>) {
-        if let Spec::Check(check) = &one.spec
+        if let Document::Check(check) = &one.document
             && why_not_single(check).is_some()
         {
             for other in &self.unchanged {
                 self.report_uses(one, *other, |name| *name == check.name, problems);
             }
         }
-        self.report_uses(one, (&one.document.key(), &one.spec), |_| true, problems);
-        if let Spec::Runbook(runbook) = &one.spec
+        self.report_uses(one, (&one.document.key(), &one.document), |_| true, problems);
+        if let Document::Runbook(runbook) = &one.document
             && means_own_container(runbook)
             && runbook.on.check().is_none_or(|name| {
                 self.check_named(name).is_some_and(|check| check.probe.kind() != "container")
@@ -44,7 +41,7 @@ impl Change<'_> {
     fn report_uses(
         &self,
         one: &Parsed,
-        (user, spec): (&DocumentKey, &Spec),
+        (user, spec): (&DocumentKey, &Document),
         is_meant: impl Fn(&Name) -> bool,
         problems: &mut Vec<Problem>,
     ) {
@@ -59,10 +56,10 @@ impl Change<'_> {
     }
 }
 
-fn why_not_single(check: &CheckSpec) -> Option<&'static str> {
+fn why_not_single(check: &Check) -> Option<&'static str> {
     // Formats 4 and 5 have accepted these uses for a path with `*`.
-    let has_pattern = |one: &CheckSpec| {
-        let is_old = matches!(&one.probe, ProbeSpec::Disk(disk) if disk.path != "*" && !disk.mounted && !disk.writable);
+    let has_pattern = |one: &Check| {
+        let is_old = matches!(&one.probe, Probe::Disk(disk) if disk.path != "*" && !disk.mounted && !disk.writable);
         one.items().is_some() && !(is_old && one.except.is_empty() && one.max_items.is_none())
     };
     if check.from.is_some() {
@@ -73,18 +70,18 @@ fn why_not_single(check: &CheckSpec) -> Option<&'static str> {
 }
 
 /// The checks whose single result a document needs, each with the key that needs it.
-fn uses(document: &Spec) -> Vec<(&Name, &'static str)> {
+fn uses(document: &Document) -> Vec<(&Name, &'static str)> {
     let mut all = Vec::new();
-    if let Spec::Check(check) = document {
+    if let Document::Check(check) = document {
         all.extend(check.depends_on.iter().map(|name| (name, "depends_on")));
-        if let ProbeSpec::Aggregate(aggregate) = &check.probe {
+        if let Probe::Aggregate(aggregate) = &check.probe {
             all.push((&aggregate.check, "aggregate"));
         }
-    } else if let Spec::Ladder(ladder) = document {
+    } else if let Document::Ladder(ladder) = document {
         all.extend(
             ladder.levels.iter().flat_map(|level| &level.checks).map(|name| (name, "checks")),
         );
-    } else if let Spec::Runbook(runbook) = document
+    } else if let Document::Runbook(runbook) = document
         && runbook.steps.iter().any(|step| step.without_quorum)
     {
         all.extend(runbook.on.check().map(|name| (name, "without_quorum")));

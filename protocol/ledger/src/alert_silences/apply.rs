@@ -136,7 +136,7 @@ pub(crate) fn end_forbidden_silences(ledger: &mut Ledger, at: Timestamp) {
 
 fn silence_policy_for(ledger: &Ledger, peer: PeerId) -> Result<SilencePolicy, Refusal> {
     let host = &ledger.roster.known(peer)?.info().name;
-    let policy = ledger.settings().silences.filter(|policy| policy.via.contains(host));
+    let policy = ledger.settings().silences.clone().filter(|policy| policy.via.contains(host));
     policy.ok_or_else(|| Refusal::Forbidden {
             why: format!("{host} may not accept silences: an operator can allow it with `silences` in the [mesh] document, see `hearten help silences`"),
         })

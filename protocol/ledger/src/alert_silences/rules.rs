@@ -5,7 +5,7 @@ use crate::{
     incident::{Incident, Subject},
     shared_check::spec_of_others,
 };
-use protocol_documents::spec::ProbeSpec;
+use protocol_documents::Probe;
 use protocol_records::{Trigger, alert_silence::AlertSilence};
 use protocol_types::{
     alert::Alert,
@@ -32,12 +32,10 @@ impl Ledger {
             active_silences(self, at)
                 .find(|one| sets.iter().any(|set| one.matches(set, &mut budget)))
         };
-        let check = incident
-            .trigger
-            .check()
-            .and_then(|name| self.documents_for(incident.peer).check_spec(name));
+        let check =
+            incident.trigger.check().and_then(|name| self.documents_for(incident.peer).check(name));
         let silence = if let Some(check) = check
-            && let ProbeSpec::Alert(probe) = &check.probe
+            && let Probe::Alert(probe) = &check.probe
         {
             let host = self.roster.current_or_former(incident.peer)?;
             let mut found = None;
@@ -62,7 +60,8 @@ impl Ledger {
     /// The silences that cover an alert. There are none if it can still start a repair on some host.
     pub fn silences_of(&self, alert: &Alert, at: Timestamp) -> BTreeSet<&Name> {
         let mut found = BTreeSet::new();
-        let policy = active_silences(self, at).next().and_then(|_| self.settings().silences);
+        let policy =
+            active_silences(self, at).next().and_then(|_| self.settings().silences.as_ref());
         let Some(policy) = policy else { return found };
         let matching = |sets: &[Labels]| -> BTreeSet<&Name> {
             let mut budget = MATCHING_BUDGET;
@@ -71,8 +70,8 @@ impl Ledger {
                 .map(|one| &one.id)
                 .collect()
         };
-        for check in self.documents.check_specs() {
-            let ProbeSpec::Alert(probe) = &check.probe else { continue };
+        for check in self.documents.checks() {
+            let Probe::Alert(probe) = &check.probe else { continue };
             if !probe.labels.fits(&alert.labels) {
                 continue;
             }
@@ -107,7 +106,7 @@ fn labels_for_silences(ledger: &Ledger, incident: &Incident) -> Option<Vec<Label
         | Trigger::VoterLost { .. }
         | Trigger::Unhandled { .. } => return None,
     };
-    let allowed = ledger.settings().silences?.selector;
+    let allowed = &ledger.settings().silences.as_ref()?.selector;
     let host = ledger.roster.current_or_former(incident.peer)?;
     let group = spec_of_others(ledger, incident);
     let members = group.into_iter().flat_map(|check| {

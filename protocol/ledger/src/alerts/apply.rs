@@ -7,7 +7,7 @@ use crate::{
     incident::{Fact, Incident},
     outcome::{Context, Effect, Outcome},
 };
-use protocol_documents::spec::ProbeSpec;
+use protocol_documents::Probe;
 use protocol_types::{
     alert::{Alert, AlertEvent, AlertId},
     id::IncidentId,
@@ -51,8 +51,8 @@ pub(crate) fn end_alert(
 
 /// Whether this alert makes the incident's check fail.
 fn is_about(ledger: &Ledger, alert: &Alert, incident: &Incident) -> bool {
-    let check = incident.trigger.check().and_then(|check| ledger.documents.check_spec(check));
-    let Some(ProbeSpec::Alert(probe)) = check.map(|check| &check.probe) else { return false };
+    let check = incident.trigger.check().and_then(|check| ledger.documents.check(check));
+    let Some(Probe::Alert(probe)) = check.map(|check| &check.probe) else { return false };
     let mut hosts = ledger.roster.hosts();
     hosts.any(|(peer, member)| peer == incident.peer && ledger.alert_fits(probe, alert, member))
 }

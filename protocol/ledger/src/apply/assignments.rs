@@ -87,7 +87,7 @@ pub(crate) fn may_assign<'a>(
         (Part::Act, By::Leader) => worker == leader,
     };
     let member = ledger.roster.member(worker);
-    let replaces_itself = worker == target && ledger.step_spec(incident, step).replaces_host;
+    let replaces_itself = worker == target && step.replaces_host;
     if !fits || replaces_itself || member.is_none() {
         let why = format!("{worker} is not the {} host of {id}", step.by.as_str());
         return Err(Refusal::Misassigned { why });
@@ -195,7 +195,7 @@ impl Roster {
         // A step that reboots the host is never possible, because an agentless host does not report
         // its boot id.
         let can = !step.reboot
-            && !step.options().replaces_host
+            && !step.replaces_host
             && ((runs && !step.needs_agent()) || step.by != By::Affected);
         if agentless_host && !can {
             return Err(Refusal::NotForSurgeons { step: step.name.clone() });

@@ -7,6 +7,7 @@ use crate::{
     outcome::{Context, Effect},
     recent_repairs::Tried,
 };
+use protocol_formats::documents::marked_repeat;
 use protocol_records::attempt_report::AttemptReport;
 use protocol_types::{
     id::IncidentId,
@@ -171,9 +172,10 @@ impl IncidentStore {
             if let Some(breaker) = plan.breaker.filter(|_| came_to_nothing) {
                 self.memory.fail(at, &plan.name, breaker.within);
             }
-            if let Some(key) = step_on_peer(incident).filter(|_| !plan.repeat.within.is_zero()) {
+            let within = marked_repeat(plan).within;
+            if let Some(key) = step_on_peer(incident).filter(|_| !within.is_zero()) {
                 let tried = Tried { at, incident: id, helped: false };
-                self.memory.tried(key, tried, plan.repeat.within);
+                self.memory.tried(key, tried, within);
             }
         }
         // After a repair for a job, the incident waits for the job, perhaps for hours. The host is

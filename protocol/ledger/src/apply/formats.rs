@@ -1,13 +1,17 @@
 //! Switches the mesh to a newer format when all hosts support it.
 
 use crate::{Ledger, documents::before_marks::mark_written_values};
+use protocol_documents::{Runbook, Step, runbook::TIME_TO_RECOVER};
 use protocol_records::{Record, Trigger, proposal::Proposal};
 use protocol_types::feature::Feature;
 use protocol_types::{
+    fault_injection::{self, InjectedBug},
     format::Format,
+    outcome::Outcome,
     refusal::Refusal,
     schedule::{Schedule, older_formats},
 };
+use std::time::Duration;
 
 impl Ledger {
     /// The format that the mesh uses. It never goes back.
@@ -41,6 +45,25 @@ impl Ledger {
     /// Whether each witness understands a probe with a longer time limit.
     pub const fn has_far_probes(&self) -> bool {
         self.has(Feature::CertainSilence)
+    }
+
+    /// `None` if the commands of the step keep the umask of the agent, which is 077. With the default, services can read
+    /// the files that a step creates.
+    pub fn umask_of(&self, step: &Step) -> Option<u32> {
+        self.has(Feature::StepOptions).then(|| step.umask.unwrap_or(0o022))
+    }
+
+    /// How long the trigger is checked after an attempt with this outcome, before the next step runs.
+    pub fn settle_of(&self, step: &Step, outcome: Outcome) -> Duration {
+        let has_default = outcome == Outcome::Succeeded
+            && self.has(Feature::TimeToStart)
+            && !fault_injection::is_active(InjectedBug::NoTimeToStart);
+        step.settle.or(has_default.then_some(TIME_TO_RECOVER)).unwrap_or_default()
+    }
+
+    /// Whether a step is skipped after it has helped several times. By default, it runs again.
+    pub const fn limits_helpful_steps(&self, plan: &Runbook) -> bool {
+        plan.repeat.is_some() || !self.has(Feature::NoHiddenFailure)
     }
 
     /// Refuses a new record that some host of the mesh could not read. That host would never get past it.
@@ -143,8 +166,8 @@ pub(crate) fn raise_format(ledger: &mut Ledger, record: &Record) {
 /// Tells the stores which rules apply. They follow from the format and the documents, so a
 /// snapshot doesn't contain them.
 pub(crate) fn follow_settings(ledger: &mut Ledger) {
-    ledger.documents.compares_specs = ledger.has(Feature::Specs);
+    ledger.documents.compares_documents = ledger.has(Feature::Specs);
     ledger.job_store.has_later_rules = ledger.has(Feature::JobRules);
     ledger.alerts.lifetime =
-        ledger.has(Feature::MoreForms).then(|| ledger.documents.alert_lifetime());
+        ledger.has(Feature::MoreForms).then(|| ledger.documents.settings().alerts_expire_after);
 }

@@ -16,7 +16,7 @@ use crate::{
     outcome::{Context, Effect, Outcome},
     repair_results, repair_rules, storm_brake,
 };
-use protocol_documents::{Step, spec::ProbeSpec};
+use protocol_documents::{Probe, Runbook, Step};
 use protocol_records::{Trigger, attempt_report::EvidenceSummary};
 use protocol_types::feature::Feature;
 use protocol_types::{
@@ -137,14 +137,14 @@ pub(crate) fn draft_beside_others(
     let member = ledger.roster.known(peer)?;
     let job_check = trigger.check().filter(|_| trigger.is_about_job());
     let has_no_host =
-        job_check.and_then(|check| ledger.documents.check_spec(check)).is_some_and(|check| {
+        job_check.and_then(|check| ledger.documents.check(check)).is_some_and(|check| {
             !check.selector.fits(&member.labels)
                 && !ledger.roster.members().any(|(_, other)| check.selector.fits(&other.labels))
         });
     match trigger {
         Trigger::Job { .. } if has_no_host => jobs::apply::job_is_due(ledger, trigger)?,
         Trigger::Check { check, .. } | Trigger::Job { check, .. } => {
-            let known = ledger.documents_for(peer).check_spec(check);
+            let known = ledger.documents_for(peer).check(check);
             if known.is_none_or(|check| !check.is_about(&member.info().name, &member.labels)) {
                 return Err(Refusal::Misassigned {
                     why: format!("check \"{check}\" is not for this host"),
@@ -198,8 +198,8 @@ pub(crate) fn draft_beside_others(
         }
     };
     let (severity, source_labels) = severity::severity_of(ledger, member, trigger, context.at);
-    let check = trigger.check().and_then(|check| ledger.check_spec_for(peer, check));
-    let plugin = check.filter(|check| matches!(check.probe, ProbeSpec::Plugin(_)));
+    let check = trigger.check().and_then(|check| ledger.check_for(peer, check));
+    let plugin = check.filter(|check| matches!(check.probe, Probe::Plugin(_)));
     let analysis = plugin.map(|check| check.timeout.min(ANALYSIS_MAX));
     let steps: Duration = plan
         .iter()
@@ -219,7 +219,7 @@ pub(crate) fn draft_beside_others(
         opened_at: context.at,
         closed_at: None,
         state: IncidentState::Open,
-        plan,
+        plan: plan.as_ref().map(Runbook::to_plan),
         revision: ledger.revision_for(peer),
         evidence: None,
         has_analysis: analysis.is_some(),

@@ -49,7 +49,7 @@ pub(crate) fn ladder_is_due(
         let member = ledger.roster.member(*failing);
         let runs = member.is_some_and(|member| {
             let labels = &member.labels;
-            let known = ledger.documents.check_spec(check);
+            let known = ledger.documents.check(check);
             ladder.selector.fits(labels) && known.is_some_and(|c| c.selector.fits(labels))
         });
         if !runs || ladder.level_of(check).is_none() {
@@ -91,7 +91,7 @@ pub(crate) fn ladder_plan_for_silence(
 ) -> Option<Runbook> {
     let Trigger::Silent { kind, .. } = trigger else { return None };
     let labels = &ledger.roster.member(peer)?.labels;
-    let mut ladders = ledger.documents.ladder_specs().filter(|ladder| ladder.selector.fits(labels));
+    let mut ladders = ledger.documents.ladders().filter(|ladder| ladder.selector.fits(labels));
     let (ladder, level) =
         ladders.find_map(|ladder| Some((ladder, ladder.level_of_silence(*kind)?)))?;
     steps_from(ledger, ladder, level, &BTreeMap::from([(peer, level)]))
@@ -103,7 +103,7 @@ pub(crate) fn rebuild_lost_ladders(ledger: &mut Ledger) {
     if !ledger.has(Feature::Protection) {
         return;
     }
-    let plans = ledger.documents.ladder_specs().filter_map(|ladder| plan_for_loss(ledger, ladder));
+    let plans = ledger.documents.ladders().filter_map(|ladder| plan_for_loss(ledger, ladder));
     for (id, plan) in Vec::from_iter(plans) {
         ledger.incidents.all.entry(id).and_modify(|incident| incident.plan = Some(plan));
     }
@@ -127,7 +127,10 @@ fn plan_for_loss(ledger: &Ledger, ladder: &Ladder) -> Option<(IncidentId, Runboo
         runbook.is_none_or(|runbook| runbook.steps.iter().all(|step| step.by != By::Affected))
     });
     targets.extend(ledger.roster.targets(ladder, level, &BTreeMap::from([(peer, level)])));
-    Some((id, ladder.plan(1, &targets, |name| ledger.documents.runbook(name).cloned())?))
+    Some((
+        id,
+        ladder.plan(1, &targets, |name| ledger.documents.runbook(name).map(Runbook::to_plan))?,
+    ))
 }
 
 fn steps_from(
@@ -137,7 +140,7 @@ fn steps_from(
     ill: &BTreeMap<PeerId, u32>,
 ) -> Option<Runbook> {
     let targets = ledger.roster.targets(ladder, level, ill);
-    ladder.plan(level, &targets, |name| ledger.documents.runbook(name).cloned())
+    ladder.plan(level, &targets, |name| ledger.documents.runbook(name).map(Runbook::to_plan))
 }
 
 impl DocumentStore {

@@ -285,7 +285,7 @@ impl Ledger {
         if crate::renames::is_reserved(self, name, None) {
             return Err(Refusal::NameTaken { name: name.clone() });
         }
-        if token.grant.name.is_none() && self.documents.host_spec(name).is_some() {
+        if token.grant.name.is_none() && self.documents.host(name).is_some() {
             // Neighbors would act on the host that the document describes.
             return Err(Refusal::NameDescribed { name: name.clone() });
         }

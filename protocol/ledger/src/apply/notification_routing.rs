@@ -65,7 +65,7 @@ impl Ledger {
             .collect();
         let mut to_come = Vec::new();
         for name in &called {
-            let Some(notifier) = self.documents.notifier_spec(name) else { continue };
+            let Some(notifier) = self.documents.notifier(name) else { continue };
             let latest = calls(name).next_back().and_then(|notice| notice.done.as_ref());
             if let (Some(every), Some((at, ..))) = (notifier.policy.repeat, latest)
                 && calls(name).count() < CALLS_MAX
@@ -115,10 +115,10 @@ pub(crate) fn recipients_of_repair(ledger: &Ledger, incident: &Incident) -> BTre
     };
     // PagerDuty is only for events that need a person.
     let takes = |name: &Name| {
-        let notifier = ledger.documents.notifier_spec(name);
+        let notifier = ledger.documents.notifier(name);
         notifier.is_some_and(|known| !matches!(known.channel, Channel::PagerDuty { .. }))
     };
-    let wanted = ledger.documents.notifier_specs().filter(|notifier| notifier.policy.repairs);
+    let wanted = ledger.documents.notifiers().filter(|notifier| notifier.policy.repairs);
     let ways = wanted.flat_map(|notifier| ledger.routed(&notifier.name, incident));
     // These people would have been asked.
     let spared = crate::standing_approvals::rules::used_approval(ledger, incident)

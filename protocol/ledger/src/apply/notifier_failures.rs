@@ -64,7 +64,7 @@ pub(crate) fn judge_notifier(
     let not_needed = (incident.state.is_over() && notice.news.is_call())
         || crate::overtaken::has_later_call(ledger, incident, notice);
     let about_telling = matches!(incident.trigger, Trigger::NotifierFailed { .. });
-    if not_needed || about_telling || ledger.documents.notifier_spec(&notifier).is_none() {
+    if not_needed || about_telling || ledger.documents.notifier(&notifier).is_none() {
         return;
     }
     let (detail, since) = (detail.to_owned(), context.at);
@@ -88,7 +88,7 @@ pub(crate) fn notify_through_others(
     reported.remove(failed);
     if reported.is_empty() {
         // If the routes select no other notifier, all remaining ones are used.
-        let ways = ledger.documents.notifier_specs().filter(|other| other.is_a_way());
+        let ways = ledger.documents.notifiers().filter(|other| other.is_a_way());
         reported = ways.map(|other| other.name.clone()).filter(|other| other != failed).collect();
     }
     let Some(incident) = ledger.incidents.all.get_mut(&id) else { return };

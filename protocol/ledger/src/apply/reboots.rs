@@ -113,7 +113,7 @@ impl Incident {
             attempt.reboot == Reboot::Awaited
                 && attempt.outcome() != Some(protocol_types::outcome::Outcome::Refused)
         })?;
-        Some(attempt.ended_at?.plus(self.step(attempt.step)?.settle))
+        Some(attempt.ended_at?.plus(self.step(attempt.step)?.settle.unwrap_or_default()))
     }
 
     /// Makes the incident wait for a reboot.

@@ -7,9 +7,8 @@
 
 use crate::{Ledger, documents::DocumentStore, incident::Incident, members::Roster};
 use protocol_documents::{
-    AlertProbe, Runbook, Severity,
+    AlertProbe, Probe, Runbook, Severity,
     selector::{HOST_LABEL, NAME_HIDDEN_LABEL},
-    spec::ProbeSpec,
 };
 use protocol_records::{Trigger, Unhandled};
 use protocol_types::{
@@ -28,8 +27,7 @@ pub(crate) fn declared_severity(
     plan: Option<&Runbook>,
 ) -> Option<Severity> {
     plan.and_then(|plan| plan.severity).or_else(|| {
-        let all =
-            trigger.checks(peer).map(|(peer, name)| ledger.check_spec_for(peer, name)?.severity);
+        let all = trigger.checks(peer).map(|(peer, name)| ledger.check_for(peer, name)?.severity);
         all.collect::<Option<Vec<_>>>()?.into_iter().max()
     })
 }
@@ -42,9 +40,7 @@ pub(crate) fn declared_owner(
     plan: Option<&Runbook>,
 ) -> Option<String> {
     plan.and_then(|plan| plan.owner.clone()).or_else(|| {
-        trigger
-            .checks(peer)
-            .find_map(|(peer, name)| ledger.check_spec_for(peer, name)?.owner.clone())
+        trigger.checks(peer).find_map(|(peer, name)| ledger.check_for(peer, name)?.owner.clone())
     })
 }
 
@@ -133,11 +129,7 @@ impl Roster {
 
 impl DocumentStore {
     fn probe_of_alerts(&self, check: &Name) -> Option<&AlertProbe> {
-        if let ProbeSpec::Alert(probe) = &self.check_spec(check)?.probe {
-            Some(probe)
-        } else {
-            None
-        }
+        if let Probe::Alert(probe) = &self.check(check)?.probe { Some(probe) } else { None }
     }
 }
 

@@ -34,7 +34,8 @@ impl Budget {
 
     /// The lifetime, and the time for a step that starts in the last moment.
     pub fn reserved_for(&self) -> Duration {
-        let steps = self.incident.local_steps().map(|step| step.timeout + step.settle);
+        let steps =
+            self.incident.local_steps().map(|step| step.timeout + step.settle.unwrap_or_default());
         // Two bad clocks drift apart by less than 0.1 %.
         let drift = self.lifetime / 1_000;
         self.lifetime + drift + steps.max().unwrap_or_default() + ATTEMPT_MARGIN

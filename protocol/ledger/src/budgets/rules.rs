@@ -65,7 +65,7 @@ impl Ledger {
         let position = Position { index: id.0, ..self.position };
         let incident =
             incident_lifecycle::draft(self, &Context { position, at, by: peer }, peer, trigger)?;
-        let check = trigger.check().and_then(|check| self.documents_for(peer).check_spec(check));
+        let check = trigger.check().and_then(|check| self.documents_for(peer).check(check));
         let needs_leader = check.is_none_or(|check| check.is_judged_by_leader());
         if needs_leader || incident.local_steps().next().is_none() {
             return Err(Refusal::no_budget("no step may run without a quorum"));

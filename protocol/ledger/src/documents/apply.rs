@@ -4,21 +4,22 @@ use crate::{
     Ledger,
     apply::reviews,
     canary,
-    documents::{Revision, before_marks::in_own_format, specs::Draft},
+    documents::{Revision, before_marks::in_own_format, texts::Draft},
     outcome::{Context, Effect, Outcome},
     replacements, revisions,
 };
 use protocol_documents::{
-    Document, Jobs,
+    Document, Jobs, Probe,
     bundle::{BUNDLE_BYTES_MAX, Bundle, SignedBundle},
     diff::Change,
     host_index::{self, Index},
     parse::part::Parsed,
     problem::{Problem, Problems, quoted},
     secret::Abridged,
-    spec::{JobSpec, ProbeSpec},
+    spec::JobSpec,
     validate::parse_bundle_in,
 };
+use protocol_formats::documents::{Fingerprint, check_size};
 use protocol_types::feature::Feature;
 use protocol_types::{
     document_key::{DocumentKey, DocumentKind},
@@ -27,20 +28,14 @@ use protocol_types::{
 use std::collections::BTreeMap;
 
 impl Ledger {
-    /// Reads a bundle and returns the complete set of documents after the change.
+    /// Reads a bundle, and returns all documents after it.
     ///
     /// # Errors
     /// All mistakes in the texts, all conflicts between documents, and unknown hosts.
-    pub fn read_documents(
-        &self,
-        bundle: &Bundle,
-    ) -> Result<BTreeMap<DocumentKey, Document>, Problems> {
-        Ok(self.draft(bundle)?.documents)
-    }
-
-    /// Like [`Self::read_documents`], with the specs and the changes.
     pub fn draft(&self, bundle: &Bundle) -> Result<Draft, Problems> {
-        let parsed = in_own_format(self, parse_bundle_in(bundle, self.format)?)?;
+        let parsed = parse_bundle_in(bundle, self.format)?;
+        check_size(bundle, &parsed)?;
+        let parsed = in_own_format(self, parsed)?;
         let draft = self.documents.draft(&parsed)?;
         let unknown = parsed.iter().filter_map(|one| host_problem(self, one, &draft.documents));
         Problems::of(unknown.collect()).map_or(Ok(draft), Err)
@@ -54,10 +49,11 @@ fn host_problem(
     one: &Parsed,
     after: &BTreeMap<DocumentKey, Document>,
 ) -> Option<Problem> {
-    let check = one.spec().as_check()?;
-    let ProbeSpec::Job(JobSpec { jobs: Jobs::Job(job), .. }) = &check.probe else { return None };
+    let check = one.document.as_check()?;
+    let Probe::Job(JobSpec { jobs: Jobs::Job(job), .. }) = &check.probe else { return None };
     let host = job.labels.get("host")?;
-    let is_unchanged = ledger.documents.documents.get(&one.document.key()) == Some(&one.document);
+    let is_unchanged = ledger.documents.fingerprints.get(&one.document.key())
+        == Some(&Fingerprint::of(&one.document, &one.spelling));
     if is_unchanged {
         return None;
     }
@@ -86,16 +82,17 @@ pub(crate) fn check_revision(ledger: &Ledger, bundle: &Bundle) -> Result<Draft, 
     let draft = ledger
         .draft(bundle)
         .map_err(|problems| Refusal::InvalidDocuments { problem: problems.to_string() })?;
-    let Draft { documents, specs, changes } = &draft;
+    let Draft { documents, fingerprints, changes } = &draft;
     ledger.roster.agentless_hosts_are_free(documents)?;
     canary::check_canary(ledger, bundle, &draft)?;
     let scope = &bundle.terms.scope;
     let stable = canary::stable_documents(ledger);
     for Change { key, .. } in
-        changes.iter().chain(&ledger.documents.changes(stable, documents, specs))
+        changes.iter().chain(&ledger.documents.changes(stable, documents, fingerprints))
     {
-        for document in
-            [stable.specs(), ledger.documents.specs(), specs].iter().filter_map(|all| all.get(key))
+        for document in [stable.documents(), ledger.documents.documents(), documents]
+            .iter()
+            .filter_map(|all| all.get(key))
         {
             let forbidden = |why: &dyn std::fmt::Display| Refusal::Forbidden {
                 why: format!(
@@ -103,7 +100,7 @@ pub(crate) fn check_revision(ledger: &Ledger, bundle: &Bundle) -> Result<Draft, 
                 ),
             };
             document.check_scope(scope).map_err(|why| forbidden(&why))?;
-            document.check_trigger_scope(scope, specs).map_err(|why| forbidden(&why))?;
+            document.check_trigger_scope(scope, documents).map_err(|why| forbidden(&why))?;
         }
     }
     let mut valid = ledger.documents.valid_at(current);
@@ -135,7 +132,7 @@ pub(crate) fn apply_documents(
     {
         reviews::check_not_suspended(ledger, &alone.key, context.at)?;
     }
-    let Draft { documents, specs, changes } = check_revision(ledger, &bundle.bundle)?;
+    let Draft { documents, fingerprints, changes } = check_revision(ledger, &bundle.bundle)?;
     replacements::rules::check_replacing_documents(ledger, bundle, &documents, &changes)?;
     let (number, files) = (bundle.bundle.revision, bundle.bundle.files_hash());
     reviews::complete_proposal(ledger, &bundle.bundle.signed_bytes());
@@ -151,7 +148,7 @@ pub(crate) fn apply_documents(
             store.origin.remove(&change.key);
         }
     }
-    store.set_with(documents, specs.into());
+    store.set(documents.into(), fingerprints);
     ledger.job_store.declare(store, context.at);
     ledger.roster.receive(store, number, context.at);
     let (at, by) = (context.at, context.by);

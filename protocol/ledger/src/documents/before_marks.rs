@@ -3,10 +3,12 @@
 use crate::{Ledger, documents::DocumentStore};
 use protocol_documents::{
     Document, Runbook,
-    parse::part::Parsed,
+    parse::part::{Parsed, Spelling},
     problem::{Problem, Problems},
 };
+use protocol_formats::documents::{Fingerprint, key_unknown_in, take_marks, unmarked};
 use protocol_types::feature::Feature;
+use std::sync::Arc;
 
 /// Makes documents what all hosts of the mesh read from their texts.
 pub(crate) fn in_own_format(
@@ -15,7 +17,7 @@ pub(crate) fn in_own_format(
 ) -> Result<Vec<Parsed>, Problems> {
     let too_new = parsed.iter().filter_map(|one| {
         let newer = one.newer_key().filter(|_| !ledger.has(Feature::MoreForms));
-        let unknown = one.document.key_unknown_in(ledger.format);
+        let unknown = key_unknown_in(&one.document, ledger.format);
         let key = unknown.or(newer)?;
         let form = if unknown.is_none() { " in this form" } else { "" };
         let (document, format) = (one.document.key(), ledger.format);
@@ -37,7 +39,7 @@ pub(crate) fn in_own_format(
     }
     if !ledger.has(Feature::TimeToStart) {
         for one in &mut parsed {
-            one.document = one.document.clone().without_marks();
+            one.document = unmarked(one.document.clone());
         }
     }
     Ok(parsed)
@@ -55,9 +57,12 @@ pub(crate) fn mark_written_values(ledger: &mut Ledger) {
     let (newest, stable) =
         (written(ledger.documents.revision()), written(ledger.documents.stable_revision()));
     let mark = |store: &mut DocumentStore, written: &[Runbook]| {
-        for document in store.documents.values_mut() {
+        for (key, document) in Arc::make_mut(&mut store.documents) {
             if let Document::Runbook(stored) = document {
-                written.iter().for_each(|one| stored.take_marks(one));
+                written.iter().for_each(|one| take_marks(stored, one));
+                store
+                    .fingerprints
+                    .insert(key.clone(), Fingerprint::of(document, &Spelling::default()));
             }
         }
     };
@@ -66,6 +71,6 @@ pub(crate) fn mark_written_values(ledger: &mut Ledger) {
     let open = ledger.incidents.all.values_mut().filter(|incident| !incident.state.is_over());
     let reserved = ledger.budgets.values_mut().map(|budget| &mut budget.incident);
     for plan in open.chain(reserved).filter_map(|incident| incident.plan.as_mut()) {
-        newest.iter().for_each(|one| plan.take_marks(one));
+        newest.iter().for_each(|one| take_marks(plan, one));
     }
 }

@@ -2,25 +2,27 @@
 
 pub(crate) mod apply;
 pub(crate) mod before_marks;
-pub mod specs;
+pub mod texts;
 
 use protocol_documents::{
-    AgentlessHost, Bounds, Check, Document, Host, Ladder, Limits, Maintenance, MeshSettings,
-    Notifier, Runbook, Secret, Stream,
-    bundle::SignedBundle,
-    diff::Change,
-    spec::{OnSpec, Spec, Specs},
+    AgentlessHost, Bounds, Check, Document, Documents, Host, Ladder, Limits, Maintenance,
+    MeshSettings, Notifier, On, Runbook, Secret, Step, Stream, bundle::SignedBundle, diff::Change,
     valid_documents::ValidDocuments,
 };
+use protocol_formats::documents::Fingerprints;
 use protocol_records::Trigger;
 use protocol_types::{
     document_key::{DocumentKey, DocumentKind},
     id::{Labels, Name, PeerId},
     peer_info::PeerInfo,
     time::Timestamp,
+    verdict::Verdict,
 };
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, LazyLock},
+};
 
 /// A revision: the changes that an operator applied at once.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -39,7 +41,7 @@ pub struct Revision {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(from = "Written")]
 pub struct DocumentStore {
-    pub documents: BTreeMap<DocumentKey, Document>,
+    pub(crate) fingerprints: Fingerprints,
     /// The revision that last changed each current document.
     pub origin: BTreeMap<DocumentKey, u64>,
     pub revisions: Vec<Revision>,
@@ -50,12 +52,12 @@ pub struct DocumentStore {
     /// peers. It is derived from the documents and not stored.
     #[serde(skip)]
     answers: BTreeMap<Option<Name>, Vec<Name>>,
-    /// What the documents mean. It is read from their texts, and not stored.
+    /// They are read from their texts.
     #[serde(skip)]
-    pub(crate) specs: Arc<Specs>,
-    /// Whether another spec is a change. It follows from the format.
+    pub(crate) documents: Arc<Documents>,
+    /// Whether a document can change although its fingerprint stays. It follows from the format.
     #[serde(skip)]
-    pub(crate) compares_specs: bool,
+    pub(crate) compares_documents: bool,
     /// Whether a `where` has the key `host`.
     #[serde(skip)]
     pub(crate) selects_by_name: bool,
@@ -64,7 +66,7 @@ pub struct DocumentStore {
 /// The stored form of a [`DocumentStore`].
 #[derive(Deserialize)]
 struct Written {
-    documents: BTreeMap<DocumentKey, Document>,
+    fingerprints: Fingerprints,
     origin: BTreeMap<DocumentKey, u64>,
     revisions: Vec<Revision>,
     checkpoints: BTreeMap<u64, ValidDocuments>,
@@ -72,9 +74,9 @@ struct Written {
 
 impl From<Written> for DocumentStore {
     fn from(written: Written) -> Self {
-        let Written { documents, origin, revisions, checkpoints } = written;
+        let Written { fingerprints, origin, revisions, checkpoints } = written;
         let mut store = Self { origin, revisions, checkpoints, ..Self::default() };
-        store.set(documents);
+        store.load(fingerprints);
         store
     }
 }
@@ -101,7 +103,7 @@ macro_rules! accessors {
 accessors! {
     Check: checks;
     Runbook: runbooks runbook;
-
+    Notifier: notifiers notifier;
     Ladder: ladders ladder;
     Stream: streams stream;
     Maintenance: maintenances;
@@ -111,54 +113,82 @@ accessors! {
 }
 
 impl DocumentStore {
-    pub fn notifiers(&self) -> impl Iterator<Item = &Notifier> {
-        self.of_kind(DocumentKind::Notifier).filter_map(Document::as_notifier)
-    }
-
-    pub fn notifier(&self, name: &Name) -> Option<&Notifier> {
-        self.notifier_document(name)?.as_notifier()
-    }
-
-    pub fn notifier_document(&self, name: &Name) -> Option<&Document> {
-        self.documents.get(&DocumentKey { kind: DocumentKind::Notifier, name: name.clone() })
-    }
-
     /// Whether the messages of this notifier may contain what programs have printed.
     pub fn quotes(&self, notifier: &Name) -> bool {
-        self.notifier_spec(notifier).is_none_or(|spec| spec.quotes)
-    }
-
-    /// All addresses of the web interface, in the order in which they are preferred.
-    pub fn web_urls(&self) -> Vec<String> {
-        self.mesh_spec().web_urls.clone()
+        self.notifier(notifier).is_none_or(|it| it.quotes)
     }
 
     /// For the name of an item, this is the check that covers it.
     pub fn check(&self, name: &Name) -> Option<&Check> {
-        let key =
-            DocumentKey { kind: DocumentKind::Check, name: self.check_spec(name)?.name.clone() };
-        if let Document::Check(check) = self.documents.get(&key)? { Some(check) } else { None }
+        let check = self
+            .documents
+            .get(&DocumentKey { kind: DocumentKind::Check, name: name.base() })?
+            .as_check()?;
+        let is_known = match name.item() {
+            Some(item) => check.variants().filter_map(Check::items).any(|items| items.covers(item)),
+            None => !name.is_remote(),
+        };
+        is_known.then_some(check)
     }
 
-    pub fn set(&mut self, documents: BTreeMap<DocumentKey, Document>) {
-        let specs = self.read_specs(&documents, self.revision());
-        self.set_with(documents, specs);
+    /// Whether a runbook or a ladder acts if this check fails on a host with these labels. An undo, or the restart of a
+    /// backend, is no repair of its own service.
+    pub fn has_repair(&self, check: &Name, labels: &Labels) -> bool {
+        !self.steps_for_failure(check, labels).iter().all(protocol_documents::repair::needs_finding)
+            || self.ladder_for(check, labels).is_some()
     }
 
-    pub fn set_with(&mut self, documents: BTreeMap<DocumentKey, Document>, specs: Arc<Specs>) {
-        (self.documents, self.specs) = (documents, specs);
+    /// Whether its runbook can offer to undo a change.
+    pub fn has_undo(&self, check: &Name, labels: &Labels) -> bool {
+        self.steps_for_failure(check, labels).iter().any(Step::is_undo)
+    }
+
+    fn steps_for_failure(&self, check: &Name, labels: &Labels) -> &[Step] {
+        let failure = Trigger::Check {
+            check: check.clone(),
+            verdict: Verdict::Fail,
+            since: Default::default(),
+            summary: String::new(),
+        };
+        self.runbook_for(&failure, labels).filter(|it| it.acts()).map_or(&[], |it| &it.steps)
+    }
+
+    /// Whether `[limits]` keeps a host without a quorum from starting its crashed services.
+    pub fn limits_hold_starts(&self) -> bool {
+        self.has_limits() && !self.limits().starts_without_quorum
+    }
+
+    /// A store without revisions, for questions about these documents. It can't be stored.
+    pub fn of(documents: Documents) -> Self {
+        let mut store = Self::default();
+        store.set(documents.into(), Fingerprints::new());
+        store
+    }
+
+    /// Takes the documents of a draft. The caller adds its revision.
+    pub fn take(&mut self, draft: texts::Draft) {
+        self.set(draft.documents.into(), draft.fingerprints);
+    }
+
+    /// Reads the documents of these fingerprints from the texts of the revisions.
+    pub(crate) fn load(&mut self, fingerprints: Fingerprints) {
+        self.set(self.read_texts(&fingerprints, self.revision()), fingerprints);
+    }
+
+    pub(crate) fn set(&mut self, documents: Arc<Documents>, fingerprints: Fingerprints) {
+        (self.documents, self.fingerprints) = (documents, fingerprints);
         let mut answers: BTreeMap<Option<Name>, Vec<Name>> = BTreeMap::new();
         for runbook in self.runbooks() {
-            let signal = match runbook.on.spec() {
-                OnSpec::Check(check) => Some(check.clone()),
-                OnSpec::Peer(_) => None,
+            let signal = match &runbook.on {
+                On::Check(check) => Some(check.clone()),
+                On::Peer(_) => None,
                 // Ladders and operators refer to a runbook by its name.
-                OnSpec::Ladder(_) | OnSpec::Operator => continue,
+                On::Ladder(_) | On::Operator => continue,
             };
             answers.entry(signal).or_default().push(runbook.name.clone());
         }
         self.answers = answers;
-        self.selects_by_name = self.specs.values().any(Spec::selects_by_name);
+        self.selects_by_name = self.documents.values().any(Document::selects_by_name);
     }
 
     /// The number of the latest revision, or 0 if there is none.
@@ -175,7 +205,7 @@ impl DocumentStore {
         self.revisions.iter().find(|revision| revision.number == number)
     }
 
-    pub const fn documents(&self) -> &BTreeMap<DocumentKey, Document> {
+    pub fn documents(&self) -> &Documents {
         &self.documents
     }
 
@@ -212,7 +242,11 @@ impl DocumentStore {
 
     /// The current limits. Without a document, [`Bounds::DEFAULT`] applies.
     pub fn limits(&self) -> &Limits {
-        static DEFAULT: Limits = Limits { mesh: Bounds::DEFAULT, per_label: BTreeMap::new() };
+        static DEFAULT: Limits = Limits {
+            mesh: Bounds::DEFAULT,
+            per_label: BTreeMap::new(),
+            starts_without_quorum: false,
+        };
         let limits = self.of_kind(DocumentKind::Limits).find_map(|document| {
             if let Document::Limits(limits) = document { Some(limits) } else { None }
         });
@@ -224,13 +258,10 @@ impl DocumentStore {
         self.of_kind(DocumentKind::Limits).next().is_some()
     }
 
-    pub fn settings(&self) -> MeshSettings {
-        self.mesh_spec().settings.clone()
-    }
-
-    /// How long an alert without an end stays active if it isn't repeated.
-    pub fn alert_lifetime(&self) -> std::time::Duration {
-        self.mesh_spec().alerts_expire_after
+    /// Without a `[mesh]` document, it has the defaults.
+    pub fn settings(&self) -> &MeshSettings {
+        static DEFAULTS: LazyLock<MeshSettings> = LazyLock::new(MeshSettings::default);
+        self.of_kind(DocumentKind::Mesh).find_map(Document::as_mesh).unwrap_or(&DEFAULTS)
     }
 
     /// The runbook for a trigger on a peer with these labels, if there is one.
@@ -258,9 +289,9 @@ impl DocumentStore {
 impl DocumentStore {
     /// Simulates a snapshot that lost the limits.
     pub fn forget_limits(&mut self) {
-        let mut documents = std::mem::take(&mut self.documents);
         let none = Document::Limits(Limits::default());
-        documents.insert(none.key(), none);
-        self.set(documents);
+        let fingerprint = protocol_formats::documents::Fingerprint::of(&none, &Default::default());
+        self.fingerprints.insert(none.key(), fingerprint);
+        Arc::make_mut(&mut self.documents).insert(none.key(), none);
     }
 }

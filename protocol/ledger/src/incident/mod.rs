@@ -7,7 +7,6 @@ use protocol_documents::{By, OnUnknown, Runbook, Severity, Step};
 pub use protocol_records::trigger::Subject;
 use protocol_records::{Trigger, attempt_report::EvidenceSummary, operator_command::SignedOrder};
 use protocol_types::{
-    format::Format,
     id::{IncidentId, Labels, Name, PeerId},
     incident_state::IncidentState,
     outcome::{Outcome, Part},
@@ -51,6 +50,7 @@ pub struct Incident {
     pub state: IncidentState,
     /// A copy of the runbook from when the incident was opened. Later changes of the documents do
     /// not affect a repair in progress.
+    #[serde(with = "protocol_formats::documents::plan")]
     pub plan: Option<Runbook>,
     /// The revision of the documents that `plan` comes from.
     pub revision: u64,
@@ -80,6 +80,11 @@ pub struct Incident {
 }
 
 impl Incident {
+    /// The plan of a ladder has the steps of several runbooks.
+    pub fn runbook_of<'a>(&'a self, step: &'a Step) -> Option<&'a Name> {
+        Some(step.level.as_ref().map_or(&self.plan.as_ref()?.name, |level| &level.runbook))
+    }
+
     /// The `notify` addresses that the job had when the incident was opened. Empty for other
     /// incidents.
     pub fn job_addresses(&self) -> &str {
@@ -175,15 +180,6 @@ impl Incident {
             )
     }
 
-    /// How long the trigger is checked after the last attempt, before the next step runs.
-    pub fn time_to_recover(&self, format: Format) -> Duration {
-        let Some(attempt) = self.last_attempt() else { return Duration::ZERO };
-        // An undo only restores the state from before the step.
-        let outcome = attempt.outcome().filter(|_| attempt.part != Part::Undo);
-        let time = |step: &Step| step.time_to_recover(format, outcome.unwrap_or(Outcome::Unknown));
-        self.step(attempt.step).map_or(Duration::ZERO, time)
-    }
-
     /// Whether a step must still be verified or undone, or more steps must follow.
     fn is_half_way(&self) -> bool {
         let staged = self.is_staged() && !self.attempts.is_empty() && !self.all_steps_done;
@@ -206,7 +202,7 @@ impl Incident {
         if silent && failed && attempt.reboot == Reboot::NotMeant {
             return None;
         }
-        Some(attempt.ended_at?.plus(self.step(attempt.step)?.settle))
+        Some(attempt.ended_at?.plus(self.step(attempt.step)?.settle.unwrap_or_default()))
     }
 
     /// The reason why a person has to look before anything else is done: an attempt with an unknown

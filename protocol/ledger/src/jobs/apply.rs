@@ -14,7 +14,7 @@ use crate::{
     },
     outcome::{Context, Effect, Outcome},
 };
-use protocol_documents::{Jobs, spec::ProbeSpec};
+use protocol_documents::{Jobs, Probe};
 use protocol_records::{Silence, Trigger};
 use protocol_types::feature::Feature;
 use protocol_types::{
@@ -57,8 +57,8 @@ pub(crate) fn apply_job_events(
 fn harmless_as_success(ledger: &Ledger, word: &JobEvent) -> JobEvent {
     if let JobEvent::Ping(ping @ Ping { signal: Signal::Fail(Some(code)), .. }) = word
         && let Some(job) = ledger.job_store.find(&ping.job)
-        && ledger.documents.check_specs().any(|check| {
-            matches!(&check.probe, ProbeSpec::Job(spec) if spec.harmless_exit_codes.contains(code)
+        && ledger.documents.checks().any(|check| {
+            matches!(&check.probe, Probe::Job(spec) if spec.harmless_exit_codes.contains(code)
                 && matches!(&spec.jobs, Jobs::Job(declared) if declared.name == job.name))
         })
     {
@@ -96,7 +96,7 @@ pub(crate) fn job_is_due(ledger: &Ledger, trigger: &Trigger) -> Result<(), Refus
     let Some(known) = ledger.job_store.named(job) else {
         return not(format!("there is no job \"{job}\""));
     };
-    let about = ledger.documents.check_spec(check).filter(|check| known.is_watched_by(check));
+    let about = ledger.documents.check(check).filter(|check| known.is_watched_by(check));
     let Some(about) = about else {
         return not(format!("check \"{check}\" is not about job \"{job}\""));
     };

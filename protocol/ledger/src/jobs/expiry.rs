@@ -10,7 +10,7 @@
 
 use super::{Job, JobStore};
 use crate::documents::DocumentStore;
-use protocol_documents::spec::{CheckSpec, ProbeSpec};
+use protocol_documents::{Check, Probe};
 use protocol_records::Silence;
 use protocol_types::{
     refusal::Refusal,
@@ -73,18 +73,18 @@ impl DocumentStore {
     /// How long this job may be silent before it is forgotten. The shortest limit of its checks
     /// applies.
     pub fn forgets_after(&self, job: &Job) -> Option<Duration> {
-        let asking = self.check_specs().filter_map(|check| Some((forget_after(check)?, check)));
+        let asking = self.checks().filter_map(|check| Some((forget_after(check)?, check)));
         asking.filter(|(_, check)| job.is_watched_by(check)).map(|(after, _)| after).min()
     }
 
     /// The shortest limit of all checks. `None` if no check forgets jobs.
     pub fn forgets_soonest(&self) -> Option<Duration> {
-        self.check_specs().filter_map(forget_after).min()
+        self.checks().filter_map(forget_after).min()
     }
 }
 
-fn forget_after(check: &CheckSpec) -> Option<Duration> {
-    let ProbeSpec::Job(probe) = &check.probe else { return None };
+fn forget_after(check: &Check) -> Option<Duration> {
+    let Probe::Job(probe) = &check.probe else { return None };
     probe.forget_after
 }
 

@@ -4,10 +4,7 @@ use super::{
     Failures, Feed, JobProblem, JobRules, Learned, Quiet, TroubleKind,
     learned_metric::LearnedMetric,
 };
-use protocol_documents::{
-    Jobs,
-    spec::{CheckSpec, ProbeSpec},
-};
+use protocol_documents::{Check, Jobs, Probe};
 use protocol_learning::{Rhythm, RunTimes};
 use protocol_types::{
     fault_injection::{self, InjectedBug},
@@ -189,8 +186,8 @@ impl Job {
         self.labels.get(NAMESPACE).map(String::as_str)
     }
 
-    pub fn is_watched_by(&self, check: &CheckSpec) -> bool {
-        let ProbeSpec::Job(probe) = &check.probe else { return false };
+    pub fn is_watched_by(&self, check: &Check) -> bool {
+        let Probe::Job(probe) = &check.probe else { return false };
         match &probe.jobs {
             Jobs::Job(reservation) => reservation.name == self.name,
             Jobs::Those(selector) => selector.fits(&self.labels),

@@ -53,10 +53,7 @@ use crate::{
     documents::DocumentStore,
     outcome::{Context, Effect, Outcome},
 };
-use protocol_documents::{
-    Jobs,
-    spec::{CheckSpec, ProbeSpec},
-};
+use protocol_documents::{Check, Jobs, Probe};
 use protocol_records::Missing;
 use protocol_types::{
     fault_injection::{self, InjectedBug},
@@ -210,8 +207,8 @@ impl JobStore {
     /// How much longer a job's failure must last before this check reports it. `None` if it can be
     /// reported now. If a failure has to last at all, the check also waits until rejected callers
     /// had time to report a recovery.
-    pub fn lacks_in(&self, job: &Job, check: &CheckSpec, at: Timestamp) -> Option<Duration> {
-        let ProbeSpec::Job(probe) = &check.probe else { return None };
+    pub fn lacks_in(&self, job: &Job, check: &Check, at: Timestamp) -> Option<Duration> {
+        let Probe::Job(probe) = &check.probe else { return None };
         let trouble = job.trouble.as_ref().filter(|trouble| trouble.kind.is_failure())?;
         if probe.failing_for.is_zero() {
             return None;
@@ -342,8 +339,8 @@ impl JobStore {
     pub(super) fn declare(&mut self, documents: &DocumentStore, at: Timestamp) {
         self.forgets = documents.forgets_soonest().is_some();
         let mut declared = BTreeSet::new();
-        for check in documents.check_specs() {
-            let ProbeSpec::Job(probe) = &check.probe else { continue };
+        for check in documents.checks() {
+            let Probe::Job(probe) = &check.probe else { continue };
             let Jobs::Job(reservation) = &probe.jobs else { continue };
             declared.insert(reservation.name.clone());
             match self.find_mut(&JobRef::Name(reservation.name.clone())) {
@@ -366,9 +363,9 @@ impl JobStore {
         self.jobs.values_mut().for_each(|job| self.rules.apply_to(job));
         self.troubled.retain(|id| self.jobs.get(id).is_some_and(|job| job.trouble.is_some()));
         self.by_hash = documents
-            .check_specs()
+            .checks()
             .filter_map(|check| {
-                let ProbeSpec::Job(probe) = &check.probe else { return None };
+                let Probe::Job(probe) = &check.probe else { return None };
                 let Jobs::Job(reservation) = &probe.jobs else { return None };
                 Some((probe.uuid_sha256?, *self.by_name.get(&reservation.name)?))
             })
@@ -376,7 +373,7 @@ impl JobStore {
         // If a removed check comes back, it reports the problem again.
         for id in &self.troubled {
             if let Some(trouble) = self.jobs.get_mut(id).and_then(|job| job.trouble.as_mut()) {
-                trouble.told.retain(|check| documents.check_spec(check).is_some());
+                trouble.told.retain(|check| documents.check(check).is_some());
             }
         }
     }

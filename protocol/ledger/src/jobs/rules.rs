@@ -3,7 +3,7 @@
 
 use super::{Job, TroubleKind};
 use crate::documents::DocumentStore;
-use protocol_documents::{Jobs, Selector, ServiceHours, probe::RunTime, spec::ProbeSpec};
+use protocol_documents::{Jobs, Probe, Selector, ServiceHours, probe::RunTime};
 use protocol_learning::Rhythm;
 use protocol_types::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -40,8 +40,8 @@ pub(super) struct RuleIndex {
 impl RuleIndex {
     pub(super) fn of(documents: &DocumentStore) -> Self {
         let mut index = Self::default();
-        for check in documents.check_specs() {
-            let ProbeSpec::Job(probe) = &check.probe else { continue };
+        for check in documents.checks() {
+            let Probe::Job(probe) = &check.probe else { continue };
             let rules = JobRules {
                 run_time: probe.run_time,
                 regular: probe.regular,

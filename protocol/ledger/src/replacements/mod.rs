@@ -33,9 +33,10 @@ impl Incident {
     /// The end of the time in which the new machine of this attempt can join. `None` if the attempt
     /// replaces no host.
     fn joins_until(&self, attempt: &Attempt) -> Option<Timestamp> {
-        let step = self.step(attempt.step).filter(|step| step.options().replaces_host)?;
+        let step = self.step(attempt.step).filter(|step| step.replaces_host)?;
         let end = attempt.ended_at.unwrap_or(attempt.until);
-        (attempt.part == Part::Act).then(|| end.plus(step.settle.max(JOINS_WITHIN)))
+        (attempt.part == Part::Act)
+            .then(|| end.plus(step.settle.unwrap_or_default().max(JOINS_WITHIN)))
     }
 
     /// Until when the latest target may be away, because the last step replaces it or has done so.

@@ -153,7 +153,7 @@ pub(crate) fn check_replacing_documents(
     let runbook_replaces = |name: &Name| {
         let key = DocumentKey { kind: DocumentKind::Runbook, name: name.clone() };
         matches!(after.get(&key), Some(Document::Runbook(runbook))
-                if runbook.steps.iter().any(|step| step.options().replaces_host))
+                if runbook.steps.iter().any(|step| step.replaces_host))
     };
     let replaces = |key: &&DocumentKey| match after.get(*key) {
         Some(Document::Ladder(ladder)) => {

@@ -6,11 +6,11 @@
 use super::item::Item;
 use crate::{Ledger, documents::DocumentStore};
 use protocol_documents::{
-    Document, Secret,
     bundle::{Bundle, Source},
     host_index::{self, Index},
     secret::Abridged,
 };
+use protocol_formats::documents::Fingerprint;
 use protocol_types::{
     document_key::{DocumentKey, DocumentKind},
     id::Name,
@@ -56,15 +56,13 @@ pub(super) fn items(ledger: &Ledger, in_use: &BTreeSet<u64>) -> Vec<Item> {
         items.extend(super::host_documents::uncut_origins(store));
     }
     // A document must equal its text, or the member doesn't trust it.
-    let as_written = |document: &Document, origin: Option<u64>| match (document, origin) {
-        (Document::Secret(Secret { name, .. }), Some(origin))
-            if abridged.contains(&(origin, name.clone())) =>
-        {
-            Box::new(Document::Secret(Secret { name: name.clone(), recipients: BTreeMap::new() }))
-        }
-        _ => Box::new(document.clone()),
+    let as_written = |stored: &Fingerprint, origin: Option<u64>| {
+        let DocumentKey { kind, name } = stored.key();
+        let is_abridged = kind == DocumentKind::Secret
+            && origin.is_some_and(|it| abridged.contains(&(it, name.clone())));
+        Box::new(if is_abridged { Fingerprint::of_abridged_secret(name) } else { stored.clone() })
     };
-    items.extend(store.documents.iter().filter(|(key, _)| is_shared(key)).map(|(key, one)| {
+    items.extend(store.fingerprints.iter().filter(|(key, _)| is_shared(key)).map(|(key, one)| {
         let origin = store.origin(key);
         Item::Document { document: as_written(one, origin), origin }
     }));
@@ -73,7 +71,7 @@ pub(super) fn items(ledger: &Ledger, in_use: &BTreeSet<u64>) -> Vec<Item> {
             let documents = keys
                 .into_iter()
                 .filter(|key| is_shared(key))
-                .filter_map(|key| stable.documents.get(key));
+                .filter_map(|key| stable.fingerprints.get(key));
             items.extend(documents.map(|one| Item::StableDocument(as_written(one, Some(origin)))));
         }
     }
@@ -99,7 +97,7 @@ pub(super) fn abridge_secrets(bundle: &mut Bundle) -> Vec<Name> {
 /// By the public key of each host. A canary can't change a secret.
 pub(super) fn secret_keys(ledger: &Ledger) -> BTreeMap<[u8; 32], Arc<Item>> {
     let mut by_host: BTreeMap<[u8; 32], BTreeMap<Name, Vec<u8>>> = BTreeMap::new();
-    for secret in ledger.documents.secret_specs().filter(|it| it.value.is_some()) {
+    for secret in ledger.documents.secrets().filter(|it| it.value.is_some()) {
         for sealed in secret.recipients.values() {
             by_host
                 .entry(sealed.public_key)

@@ -5,10 +5,8 @@ use super::{
     item::Item,
 };
 use crate::documents::{DocumentStore, Revision};
-use protocol_documents::{
-    Document,
-    host_index::{self, HostTexts, Index, ValidHosts},
-};
+use protocol_documents::host_index::{self, HostTexts, Index, ValidHosts};
+use protocol_formats::documents::Fingerprints;
 use protocol_types::{
     document_key::{DocumentKey, DocumentKind},
     id::Name,
@@ -23,7 +21,7 @@ use std::{
 pub(super) struct HostDocuments {
     revision: u64,
     valid: Option<ValidHosts>,
-    documents: BTreeMap<DocumentKey, Document>,
+    documents: Fingerprints,
     /// These two are by the revisions that have the texts.
     texts: BTreeMap<u64, HostTexts>,
     origins: BTreeMap<u64, Arc<Item>>,
@@ -40,7 +38,7 @@ impl HostDocuments {
             return;
         }
         self.valid = Some(ValidHosts::of(self.revision, &store.valid_at(self.revision)));
-        let hosts = store.documents.iter().filter(|(key, _)| key.kind == DocumentKind::Host);
+        let hosts = store.fingerprints.iter().filter(|(key, _)| key.kind == DocumentKind::Host);
         self.documents = hosts.map(|(key, one)| (key.clone(), one.clone())).collect();
         for revision in origins(store) {
             let (number, whole) = (revision.number, &revision.bundle.bundle);

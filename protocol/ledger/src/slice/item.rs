@@ -5,11 +5,12 @@ use crate::{
     documents::Revision, incident::Incident, package_holds::HoldStore, pauses::HostPauses,
 };
 use protocol_documents::{
-    AlertProbe, Document,
+    AlertProbe,
     bundle::SignedBundle,
     host_index::{Gap, HostProof},
     valid_documents::ValidDocuments,
 };
+use protocol_formats::documents::Fingerprint;
 use protocol_records::{operator_command::SignedOrder, trigger::Subject};
 use protocol_types::{
     alert::AlertId,
@@ -60,10 +61,10 @@ pub(super) enum Item {
         is_silent: bool,
     },
     Document {
-        document: Box<Document>,
+        document: Box<Fingerprint>,
         origin: Option<u64>,
     },
-    StableDocument(Box<Document>),
+    StableDocument(Box<Fingerprint>),
     Revision(Box<Revision>),
     Valid(u64, Box<ValidDocuments>),
     Incident(Box<Incident>),
@@ -78,7 +79,7 @@ pub(super) enum Item {
     SecretKeys(BTreeMap<Name, Vec<u8>>),
     /// Only if the shared documents lack the hosts.
     HostDocument {
-        document: Box<Document>,
+        document: Box<Fingerprint>,
         proof: Box<HostProof>,
     },
     /// The revision that has the text of such a document.
@@ -169,12 +170,12 @@ impl Item {
             }
             Self::Document { document, origin } => {
                 ledger.documents.origin.extend(origin.map(|number| (document.key(), number)));
-                ledger.documents.documents.insert(document.key(), *document);
+                ledger.documents.fingerprints.insert(document.key(), *document);
             }
             Self::HostDocument { document, proof } => {
                 // A canary can't change a host.
                 for store in [&mut ledger.documents].into_iter().chain(&mut ledger.stable) {
-                    store.documents.insert(document.key(), (*document).clone());
+                    store.fingerprints.insert(document.key(), (*document).clone());
                 }
                 outline.host_proofs.push(*proof);
             }
@@ -182,7 +183,11 @@ impl Item {
                 drop(outline.host_origins.insert(signed.bundle.revision, *signed))
             }
             Self::StableDocument(document) => {
-                ledger.stable.get_or_insert_default().documents.insert(document.key(), *document);
+                ledger
+                    .stable
+                    .get_or_insert_default()
+                    .fingerprints
+                    .insert(document.key(), *document);
             }
             Self::Revision(revision) => ledger.documents.revisions.push(*revision),
             Self::Valid(number, valid) => drop(ledger.documents.checkpoints.insert(number, *valid)),

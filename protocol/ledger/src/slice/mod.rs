@@ -12,7 +12,7 @@ mod slicer;
 
 use crate::{Ledger, Outline, apply::formats};
 use item::{Item, Key, Part};
-use protocol_documents::spec::Specs;
+use protocol_documents::Documents;
 use protocol_records::Position;
 use protocol_types::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -31,7 +31,7 @@ pub struct Slice {
     parts: [Arc<Part>; PARTS],
     /// Those of the newest and of the stable documents. Most updates don't change them.
     #[serde(skip)]
-    specs: OnceLock<[Arc<Specs>; 2]>,
+    documents: OnceLock<[Arc<Documents>; 2]>,
 }
 
 /// Tells another voter which parts a member has.
@@ -89,7 +89,7 @@ impl Slice {
     pub fn apply(&mut self, update: SliceUpdate) {
         (self.position, self.last_at) = (update.position, update.last_at);
         if !matches!(&update.parts[DOCUMENTS], PartUpdate::Changes(changes) if changes.is_empty()) {
-            self.specs.take();
+            self.documents.take();
         }
         for (part, update) in self.parts.iter_mut().zip(update.parts) {
             match update {
@@ -107,19 +107,19 @@ impl Slice {
             .iter()
             .flat_map(|part| part.items())
             .for_each(|item| item.add_to(&mut ledger, &mut outline));
-        let specs = self.specs.get_or_init(|| {
+        let documents = self.documents.get_or_init(|| {
             let all = &ledger.documents;
             let stable = ledger
                 .stable
                 .as_ref()
-                .map(|it| all.read_specs(&it.documents, all.stable_revision()));
-            [all.read_specs(&all.documents, all.revision()), stable.unwrap_or_default()]
+                .map(|it| all.read_texts(&it.fingerprints, all.stable_revision()));
+            [all.read_texts(&all.fingerprints, all.revision()), stable.unwrap_or_default()]
         });
-        for (store, specs) in
-            [&mut ledger.documents].into_iter().chain(&mut ledger.stable).zip(specs)
+        for (store, documents) in
+            [&mut ledger.documents].into_iter().chain(&mut ledger.stable).zip(documents)
         {
-            let documents = std::mem::take(&mut store.documents);
-            store.set_with(documents, Arc::clone(specs));
+            let fingerprints = std::mem::take(&mut store.fingerprints);
+            store.set(Arc::clone(documents), fingerprints);
         }
         ledger.outline = Some(Box::new(outline));
         self.advance(&mut ledger);

@@ -12,10 +12,7 @@ use crate::{
     Ledger, alert_hosts::hosts_of, alerts::Firing, gossip_core, host_table::HostTable,
     incident::Incident, pauses::HostPauses, viewpoints,
 };
-use protocol_documents::{
-    AlertProbe, HostLabel,
-    spec::{CheckSpec, ProbeSpec},
-};
+use protocol_documents::{AlertProbe, Check, HostLabel, Probe};
 use protocol_records::{Position, operator_command::SignedOrder};
 use protocol_types::{
     alert::AlertId,
@@ -113,7 +110,7 @@ impl Slicer {
 
         let mut has_new_viewpoints = false;
         if has_new_documents || !affected.is_empty() {
-            let remote = ledger.documents.check_specs().filter(|check| check.from.is_some());
+            let remote = ledger.documents.checks().filter(|check| check.from.is_some());
             let chosen = remote
                 .map(|check| (check.name.clone(), viewpoints::hosts_for(ledger, check)))
                 .collect();
@@ -242,7 +239,12 @@ impl Slicer {
         let gap = self.hosts.get(peer).and_then(|it| self.host_documents.gap_of(&it.info().name));
         let own = Part::of(items.cloned().chain(hosts).chain(described.flatten()).chain(gap));
         let parts = [Arc::clone(&self.mesh), Arc::clone(&self.documents), self.cell(peer), own];
-        Slice { specs: Default::default(), position: self.position, last_at: self.last_at, parts }
+        Slice {
+            documents: Default::default(),
+            position: self.position,
+            last_at: self.last_at,
+            parts,
+        }
     }
 }
 
@@ -258,11 +260,13 @@ fn named_in(incident: &Incident) -> impl Iterator<Item = PeerId> {
 }
 
 fn alert_probes(ledger: &Ledger) -> Vec<&AlertProbe> {
-    let checks = ledger.documents.check_specs().flat_map(CheckSpec::variants);
+    let checks = ledger.documents.checks().flat_map(Check::variants);
     checks
-        .filter_map(|check| {
-            if let ProbeSpec::Alert(probe) = &check.probe { Some(&probe.filter) } else { None }
-        })
+        .filter_map(
+            |check| {
+                if let Probe::Alert(probe) = &check.probe { Some(&probe.filter) } else { None }
+            },
+        )
         .collect()
 }
 

@@ -50,7 +50,7 @@ fn identity(approval: &StandingApproval) -> Identity {
 
 pub fn standing_approvals_of(ledger: &Ledger, peer: PeerId) -> &[StandingApproval] {
     let host = ledger.roster().member(peer).filter(|_| ledger.has(Feature::Healing));
-    let spec = host.and_then(|it| ledger.documents().host_spec(&it.info().name));
+    let spec = host.and_then(|it| ledger.documents().host(&it.info().name));
     spec.map_or(&[], |it| &it.standing_approvals)
 }
 

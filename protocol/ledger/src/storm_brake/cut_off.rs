@@ -11,7 +11,7 @@ use crate::{
     storm_brake::{CutOff, ZONE_PEERS_MIN},
     topology::site,
 };
-use protocol_documents::{By, Document, Runbook, Step, spec::OnSpec};
+use protocol_documents::{By, Document, On, Runbook, Step};
 use protocol_records::Trigger;
 use protocol_types::feature::Feature;
 use protocol_types::{
@@ -74,7 +74,7 @@ impl Ledger {
 
     /// A written `storm_calm` says when neighbors may act.
     pub fn waits_for_silent_places(&self) -> bool {
-        self.has(Feature::Protection) && !self.documents.mesh_spec().has_storm_calm
+        self.has(Feature::Protection) && !self.documents.settings().has_storm_calm
     }
 
     /// The runbooks and ladders that would wait if a place were cut off.
@@ -82,7 +82,8 @@ impl Ledger {
         let has_places =
             self.roster.topology().zones.keys().any(|(site, zone)| !places(site, zone).is_empty());
         let waits = |document: &Document| {
-            let is_for_silence = |it: &Runbook| matches!(it.on.spec(), OnSpec::Peer(kind) if *kind != Silence::AgentDown);
+            let is_for_silence =
+                |it: &Runbook| matches!(&it.on, On::Peer(kind) if *kind != Silence::AgentDown);
             matches!(document, Document::Ladder(_))
                 || matches!(document, Document::Runbook(it) if is_for_silence(it))
         };

@@ -19,7 +19,7 @@ pub(crate) fn take_batch(ledger: &mut Ledger, context: &Context, batch: &Batch) 
         let why = why.to_owned();
         Refusal::BadBatch { stream: batch.stream.clone(), partition: batch.partition, why }
     };
-    let document = ledger.documents.stream_spec(&batch.stream);
+    let document = ledger.documents.stream(&batch.stream);
     let document = document.ok_or_else(|| refused("there is no such stream any more"))?;
     if document.topic != batch.topic {
         return Err(refused("the stream has another topic now"));

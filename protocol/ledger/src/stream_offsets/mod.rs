@@ -80,5 +80,5 @@ impl Streams {
 
 /// Whether a document still declares this stream with the same topic.
 pub(crate) fn is_read(documents: &DocumentStore, name: &Name, course: &Course) -> bool {
-    documents.stream_spec(name).is_some_and(|document| document.topic == course.topic)
+    documents.stream(name).is_some_and(|document| document.topic == course.topic)
 }

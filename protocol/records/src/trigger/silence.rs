@@ -4,7 +4,7 @@ use crate::{
     ProbeResult, WitnessReport,
     trigger::description::{Properties, Wording},
 };
-use protocol_documents::{Runbook, Severity, spec::OnSpec};
+use protocol_documents::{On, Runbook, Severity};
 use protocol_types::{
     member::{Member, MemberStatus},
     silence::Silence,
@@ -50,10 +50,10 @@ pub(super) fn problem(kind: Silence) -> (String, String) {
 
 /// How closely a runbook matches this kind of silence. The closest runbook wins.
 pub(super) fn match_runbook(runbook: &Runbook, kind: Silence) -> Option<u8> {
-    match runbook.on.spec() {
-        OnSpec::Peer(Silence::Silent) => Some(0),
-        OnSpec::Peer(&wanted) => (wanted == kind).then_some(1),
-        OnSpec::Check(_) | OnSpec::Ladder(_) | OnSpec::Operator => None,
+    match runbook.on {
+        On::Peer(Silence::Silent) => Some(0),
+        On::Peer(wanted) => (wanted == kind).then_some(1),
+        On::Check(_) | On::Ladder(_) | On::Operator => None,
     }
 }
 

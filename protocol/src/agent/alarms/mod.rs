@@ -75,7 +75,7 @@ impl Agent {
         self.alarm_notices.retain(|(alarm, name), notice| {
             let Some(text) = &notice.ended else { return true };
             let is_due = notice.sending.result.is_none()
-                && documents.notifier_spec(name).is_some_and(|one| one.policy.recovery);
+                && documents.notifier(name).is_some_and(|one| one.policy.recovery);
             ends.extend(is_due.then(|| (*alarm, text.clone(), name.clone())));
             is_due
         });
@@ -86,7 +86,7 @@ impl Agent {
 
     fn alarm_notice(&mut self, now: Now, alarm: Alarm, text: &str, name: Name) -> Option<Output> {
         let (context, at) = (&self.context, self.context.clock.now(now));
-        let notifier = context.ledger.documents().notifier_spec(&name)?;
+        let notifier = context.ledger.documents().notifier(&name)?;
         // Receivers recognize duplicates by the number, so it depends on the time.
         let unused =
             self.alarm_notices.values().filter_map(|notice| Some(notice.number? + 1)).max();
@@ -123,7 +123,7 @@ impl Agent {
         };
         let message = context.message_without_incident(notifier, content, at)?;
         sending.begin(now);
-        Some(Output::Notify { notifier: Box::new(notifier.notifier.clone()), message })
+        Some(Output::Notify { notifier: Box::new(notifier.clone()), message })
     }
 
     pub(super) fn alarm_sent(

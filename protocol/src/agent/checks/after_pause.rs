@@ -6,7 +6,7 @@
 use super::ScheduledCheck;
 use crate::{
     agent::{Agent, context::AgentContext},
-    document::{marks::TIME_TO_RECOVER, spec::CheckSpec},
+    document::{Check, runbook::TIME_TO_RECOVER},
     ledger::incident::Incident,
     record::Trigger,
     types::{
@@ -90,7 +90,7 @@ impl AgentContext {
                 .ended_pauses(peer, at)
                 .filter(|pause| self.ledger.check_pause(incident, peer, *pause).is_err());
             if let Some(end) = held_by.map(|(_, end)| end).max()
-                && let Some(check) = self.ledger.check_spec_for(peer, name)
+                && let Some(check) = self.ledger.check_for(peer, name)
                 && let Some(delay) = self.delay_after_pause(peer, check, verdict)
                 && at.since(end) < delay
             {
@@ -101,12 +101,7 @@ impl AgentContext {
         Ok(())
     }
 
-    fn delay_after_pause(
-        &self,
-        peer: PeerId,
-        check: &CheckSpec,
-        verdict: Verdict,
-    ) -> Option<Duration> {
+    fn delay_after_pause(&self, peer: PeerId, check: &Check, verdict: Verdict) -> Option<Duration> {
         let labels = &self.ledger.roster().member(peer)?.labels;
         self.start_delay((peer, labels), check, verdict, Some(TIME_TO_RECOVER))
     }

@@ -5,10 +5,7 @@
 
 use crate::{
     agent::{Agent, context::AgentContext},
-    document::{
-        AlertProbe,
-        spec::{CheckSpec, ProbeSpec},
-    },
+    document::{AlertProbe, Check, Probe},
     record::{Record, operator_command::Action},
     types::{
         alert::{Alert, EXPIRED},
@@ -34,10 +31,10 @@ impl AgentContext {
     pub(in crate::agent) fn has_expired_alert(
         &self,
         peer: PeerId,
-        check: &CheckSpec,
+        check: &Check,
         at: Timestamp,
     ) -> bool {
-        let ProbeSpec::Alert(probe) = &check.probe else { return false };
+        let Probe::Alert(probe) = &check.probe else { return false };
         let Some(member) = self.ledger.roster().member(peer) else { return false };
         self.ledger
             .alerts()
@@ -84,7 +81,7 @@ impl Agent {
         if is_ended
             || matches!(record, Record::AlertEventsReceived { .. } | Record::Streamed { .. })
         {
-            self.checks.make_due(now.mono, |check| matches!(check.probe, ProbeSpec::Alert(_)));
+            self.checks.make_due(now.mono, |check| matches!(check.probe, Probe::Alert(_)));
         }
     }
 }

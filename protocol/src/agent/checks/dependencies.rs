@@ -9,7 +9,7 @@
 
 use super::{CheckScheduler, ScheduledCheck};
 use crate::{
-    document::spec::ProbeSpec,
+    document::Probe,
     types::{id::Name, verdict::Verdict},
 };
 use std::{collections::BTreeMap, time::Duration};
@@ -96,7 +96,7 @@ impl<'a> Family<'a> {
         let mut by_service: BTreeMap<_, _> =
             services.filter(|it| !it.is_empty()).map(|it| (it, Vec::new())).collect();
         let others = (!by_service.is_empty()).then(|| all.values()).into_iter().flatten();
-        for other in others.filter(|other| !matches!(other.check.probe, ProbeSpec::Site(_))) {
+        for other in others.filter(|other| !matches!(other.check.probe, Probe::Site(_))) {
             by_service.entry(other.details.service.as_str()).and_modify(|own| own.push(other));
         }
         Self { all, children, by_service }
@@ -116,12 +116,12 @@ impl ScheduledCheck {
     /// ports, its answers, and its sites and work.
     fn layer(&self) -> u8 {
         let probe = &self.check.probe;
-        if matches!(probe, ProbeSpec::Unit(_) | ProbeSpec::Container(_)) {
+        if matches!(probe, Probe::Unit(_) | Probe::Container(_)) {
             0
-        } else if matches!(probe, ProbeSpec::Listener(_)) {
+        } else if matches!(probe, Probe::Listener(_)) {
             1
         } else {
-            2 + u8::from(matches!(probe, ProbeSpec::Site(_) | ProbeSpec::Work(_)))
+            2 + u8::from(matches!(probe, Probe::Site(_) | Probe::Work(_)))
         }
     }
 

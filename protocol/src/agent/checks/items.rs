@@ -6,7 +6,7 @@
 
 use super::CheckScheduler;
 use crate::{
-    document::spec::CheckSpec,
+    document::Check,
     types::{id::Name, verdict::Verdict},
 };
 use std::{
@@ -23,7 +23,7 @@ pub(in crate::agent) struct KnownItems(BTreeMap<Name, BTreeMap<Name, Option<Dura
 
 impl KnownItems {
     /// Adds the checks of all items.
-    pub(super) fn expand(&mut self, checks: &mut Vec<CheckSpec>) {
+    pub(super) fn expand(&mut self, checks: &mut Vec<Check>) {
         self.0.retain(|name, _| checks.iter().any(|check| check.name == *name));
         let mut expanded = Vec::new();
         for check in checks.iter() {

@@ -2,7 +2,7 @@
 
 use crate::{
     agent::{Agent, environment, output::Variables},
-    document::spec::CheckSpec,
+    document::Check,
     types::id::Name,
 };
 
@@ -24,16 +24,16 @@ impl Agent {
     ///
     /// # Errors
     /// Returns a [`ManualRunError`] if the check does not exist or must not run here.
-    pub fn signed_check(&self, name: &Name) -> Result<(CheckSpec, Variables), ManualRunError> {
+    pub fn signed_check(&self, name: &Name) -> Result<(Check, Variables), ManualRunError> {
         let documents = self.context.ledger.documents_for(self.context.info.id);
         let unknown = || ManualRunError::Unknown { check: name.clone() };
-        let check = documents.check_spec(name).ok_or_else(unknown)?;
+        let check = documents.check(name).ok_or_else(unknown)?;
         if !check.selector.fits(&self.context.labels()) {
             let selector = check.selector.to_string();
             return Err(ManualRunError::NotMeant { check: name.clone(), selector });
         }
 
-        if !self.context.is_signed_check(check) {
+        if !self.context.is_signed_check(self.context.info.id, check) {
             return Err(ManualRunError::NotAuthorised { check: name.clone() });
         }
         let check = check.for_host(&self.context.labels());

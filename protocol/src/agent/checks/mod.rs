@@ -19,7 +19,7 @@ mod starting;
 pub(crate) mod suspended;
 
 use crate::{
-    document::spec::CheckSpec,
+    document::Check,
     types::{
         health_report::{CheckState, SUMMARY_BYTES_MAX, Verification},
         id::{IncidentId, Name},
@@ -50,7 +50,7 @@ const RECHECK_PARTS: u32 = 8;
 
 #[derive(Debug, Clone)]
 struct ScheduledCheck {
-    check: CheckSpec,
+    check: Check,
     due: Duration,
     /// The part of `due` that is jitter.
     jitter: Duration,
@@ -117,7 +117,7 @@ impl CheckScheduler {
     /// keep it. Returns whether a check with a result was removed, which has to be reported.
     pub(crate) fn set(
         &mut self,
-        checks: impl Iterator<Item = CheckSpec>,
+        checks: impl Iterator<Item = Check>,
         mono: Duration,
         seed: u64,
     ) -> bool {
@@ -165,7 +165,7 @@ impl CheckScheduler {
     }
 
     /// Returns the checks to run now. Each counts as running until [`Self::record_result`].
-    pub(crate) fn start_due(&mut self, mono: Duration) -> Vec<CheckSpec> {
+    pub(crate) fn start_due(&mut self, mono: Duration) -> Vec<Check> {
         let mut due = Vec::new();
         for tracked in self.tracked.values_mut() {
             if tracked.running_since.is_none() && tracked.due <= mono + tracked.leeway() {
@@ -178,7 +178,7 @@ impl CheckScheduler {
 
     /// Schedules the selected checks immediately. A check that is already running runs again
     /// afterwards.
-    pub(crate) fn make_due(&mut self, mono: Duration, which: impl Fn(&CheckSpec) -> bool) {
+    pub(crate) fn make_due(&mut self, mono: Duration, which: impl Fn(&Check) -> bool) {
         for tracked in self.tracked.values_mut().filter(|tracked| which(&tracked.check)) {
             tracked.due = mono;
         }
@@ -584,12 +584,12 @@ fn just_after(moment: Timestamp) -> Timestamp {
 }
 
 /// The delay of the first run, within the first second. It differs between hosts.
-fn first_run(check: &CheckSpec, seed: u64) -> Duration {
+fn first_run(check: &Check, seed: u64) -> Duration {
     spread(check, seed, check.every.min(FIRST_RUN_SPREAD))
 }
 
 /// The delay of this run. It differs between runs and between hosts.
-fn jitter(check: &CheckSpec, seed: u64, run: u64) -> Duration {
+fn jitter(check: &Check, seed: u64, run: u64) -> Duration {
     if check.jitter.is_zero() {
         return Duration::ZERO;
     }
@@ -597,7 +597,7 @@ fn jitter(check: &CheckSpec, seed: u64, run: u64) -> Duration {
 }
 
 /// A hash of the check's name, scaled to the span.
-fn spread(check: &CheckSpec, seed: u64, span: Duration) -> Duration {
+fn spread(check: &Check, seed: u64, span: Duration) -> Duration {
     let millis = u64::try_from(span.as_millis()).unwrap_or(1).max(1);
     let name: u64 = check
         .name

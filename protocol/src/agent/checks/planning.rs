@@ -3,7 +3,7 @@
 use super::{Verifying, quiet_time};
 use crate::{
     agent::{Agent, BOOT_ID, Observation, Output, TICK, context::AgentContext, environment},
-    document::spec::{CheckSpec, ProbeSpec},
+    document::{Check, Probe},
     ledger::incident::Subject,
     record::Trigger,
     types::{id::Name, incident_state::IncidentState, outcome::Outcome, time::Now},
@@ -51,13 +51,13 @@ impl Agent {
         for check in self.checks.start_due(now.mono) {
             let mut variables = environment::for_check(&self.context, &check);
             let repair = self.checks.tracked.get(&check.name).and_then(|tracked| tracked.verifying);
-            if let (ProbeSpec::Log(_), Some(repair)) =
+            if let (Probe::Log(_), Some(repair)) =
                 (&check.probe, repair.filter(|it| it.has_succeeded && !it.is_bystander))
             {
                 let value = format!("{}/{}", repair.incident, repair.attempt);
                 variables.insert(environment::LAST_REPAIR.to_owned(), value);
             }
-            out.push(Output::RunCheck { check: check.to_stored(), variables });
+            out.push(Output::RunCheck { check: Box::new(check.clone()), variables });
         }
     }
 
@@ -79,7 +79,7 @@ impl Agent {
         if self.viewpoints.0 == index {
             return false;
         }
-        let checks = context.ledger.documents().check_specs();
+        let checks = context.ledger.documents().checks();
         let chosen = checks.filter(|check| context.viewpoints(check).contains(&context.info.id));
         let chosen = chosen.map(|check| check.name.clone()).collect();
         std::mem::replace(&mut self.viewpoints, (index, chosen)).1 != self.viewpoints.1
@@ -90,8 +90,8 @@ impl Agent {
         self.checks.tracked.keys()
     }
 
-    /// What to run for an [`Output::RunCheck`], which has only the keys of format 6. `None` if it was removed since.
-    pub fn scheduled_check(&self, name: &Name) -> Option<&CheckSpec> {
+    /// What to run for an [`Output::RunCheck`]. `None` if it was removed since.
+    pub fn scheduled_check(&self, name: &Name) -> Option<&Check> {
         self.checks.tracked.get(name).map(|tracked| &tracked.check)
     }
 
@@ -133,7 +133,7 @@ impl Agent {
             if !incident.may_clear() {
                 continue;
             }
-            let settle = incident.time_to_recover(self.context.ledger.format());
+            let settle = self.context.ledger.settle_after(incident);
             let has_succeeded = attempt.outcome() != Some(Outcome::Refused)
                 && quiet_time::last_step_succeeded(incident) == Some(true);
             if let Some(check) = incident.trigger.check() {
@@ -147,16 +147,11 @@ impl Agent {
             let checks = incident.trigger.checks(incident.peer).filter(|(peer, _)| *peer == me);
             for (_, check) in checks {
                 // For an aggregate, verify the underlying check on this host.
-                let check = match self
-                    .context
-                    .ledger
-                    .documents()
-                    .check_spec(check)
-                    .map(|check| &check.probe)
-                {
-                    Some(ProbeSpec::Aggregate(aggregate)) => &aggregate.check,
-                    Some(_) | None => check,
-                };
+                let check =
+                    match self.context.ledger.documents().check(check).map(|check| &check.probe) {
+                        Some(Probe::Aggregate(aggregate)) => &aggregate.check,
+                        Some(_) | None => check,
+                    };
                 self.checks.verify_step(
                     check,
                     (incident.id, attempt.number),
@@ -178,7 +173,7 @@ impl Agent {
                 let others = self.checks.tracked.iter().filter(|(name, tracked)| {
                     !repaired.contains(name)
                         && !name.is_remote()
-                        && !matches!(tracked.check.probe, ProbeSpec::Alert(_))
+                        && !matches!(tracked.check.probe, Probe::Alert(_))
                 });
                 let (from, settled_at) = (now.mono, now.mono + settle);
                 let verifying = Verifying {
@@ -245,13 +240,13 @@ impl Agent {
 impl AgentContext {
     /// The checks that this host runs: their selector matches its labels, and enough operators
     /// signed them.
-    fn own_checks(&self) -> Vec<CheckSpec> {
+    fn own_checks(&self) -> Vec<Check> {
         let (documents, labels) = (self.ledger.documents_for(self.info.id), self.labels());
         documents
-            .check_specs()
+            .checks()
             .filter(|check| check.selector.fits(&labels))
-            .filter(|check| !matches!(check.probe, ProbeSpec::Aggregate(_) | ProbeSpec::Job(_)))
-            .filter(|check| self.is_signed_check(check))
+            .filter(|check| !matches!(check.probe, Probe::Aggregate(_) | Probe::Job(_)))
+            .filter(|check| self.is_signed_check(self.info.id, check))
             .map(|check| check.for_host(&labels).clone())
             .collect()
     }

@@ -6,7 +6,7 @@
 use super::ScheduledCheck;
 use crate::{
     agent::context::AgentContext,
-    document::spec::ProbeSpec,
+    document::Probe,
     ledger::incident::Incident,
     types::{
         outcome::{Outcome, Part},
@@ -20,7 +20,7 @@ const UNREPAIRED: &str = "the log is quiet, but the repair has not succeeded";
 /// Why the run that is under way must not count as a pass.
 pub(super) fn objection(context: &AgentContext, tracked: &ScheduledCheck) -> Option<String> {
     let state = tracked.state.as_ref();
-    if !matches!(tracked.check.probe, ProbeSpec::Log(_))
+    if !matches!(tracked.check.probe, Probe::Log(_))
         || state.is_some_and(|state| state.verdict == Verdict::Pass)
     {
         return None;

@@ -3,7 +3,7 @@
 use super::{ScheduledCheck, removed_sites::CHANGED_WITHIN};
 use crate::{
     agent::Agent,
-    document::spec::ProbeSpec,
+    document::Probe,
     ledger::incident::Incident,
     types::{
         id::Name,
@@ -57,9 +57,7 @@ impl Health {
     const fn hastens(self, ScheduledCheck { check, .. }: &ScheduledCheck) -> bool {
         match self {
             Self::Good => false,
-            Self::Unclear => {
-                matches!(check.probe, ProbeSpec::Unit(_)) && check.fail_after.is_none()
-            }
+            Self::Unclear => matches!(check.probe, Probe::Unit(_)) && check.fail_after.is_none(),
             Self::Starting => check.fail_after.is_none(),
             Self::Bad => true,
         }
@@ -80,7 +78,7 @@ impl Settling {
 
     /// `None` for a check that doesn't count.
     fn health_of(&self, tracked: &ScheduledCheck) -> Option<Health> {
-        use ProbeSpec::{Alert, Command, Container, Dns, Guard, Http, Mesh, Process, Tcp, Unit};
+        use Probe::{Alert, Command, Container, Dns, Guard, Http, Mesh, Process, Tcp, Unit};
         let ScheduledCheck { check, details, .. } = tracked;
         let service = details.service.as_str();
         if check.name.is_remote()

@@ -6,7 +6,7 @@
 use super::{CheckScheduler, Moment, quiet_time};
 use crate::{
     agent::{Agent, context::AgentContext},
-    document::{marks::START_DELAY, spec::CheckSpec},
+    document::{Check, runbook::START_DELAY},
     ledger::incident::Incident,
     record::Trigger,
     types::{
@@ -92,7 +92,7 @@ impl AgentContext {
     pub(super) fn start_delay(
         &self,
         (peer, labels): (PeerId, &Labels),
-        check: &CheckSpec,
+        check: &Check,
         verdict: Verdict,
         usual: Option<Duration>,
     ) -> Option<Duration> {
@@ -100,7 +100,7 @@ impl AgentContext {
         let trigger = Trigger::Check { check: check.name.base(), verdict, since, summary };
         let documents = self.ledger.documents_for(peer);
         let runbook = documents.runbook_for(&trigger, labels);
-        let written = runbook.and_then(|it| documents.runbook_spec(&it.name)?.trigger.start_delay);
+        let written = runbook.and_then(|it| it.start_delay);
         written.or(usual.filter(|_| check.probe.has_boot_delay()))
     }
 }

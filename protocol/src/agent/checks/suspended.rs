@@ -2,7 +2,7 @@
 
 use crate::{
     agent::context::AgentContext,
-    document::spec::ProbeSpec,
+    document::Probe,
     types::{id::Name, time::Now},
 };
 use std::{collections::BTreeSet, time::Duration};
@@ -25,10 +25,8 @@ impl SuspendedChecks {
         let names = context
             .ledger
             .documents_for(me)
-            .check_specs()
-            .filter(|check| {
-                check.service_hours.is_some() && !matches!(check.probe, ProbeSpec::Job(_))
-            })
+            .checks()
+            .filter(|check| check.service_hours.is_some() && !matches!(check.probe, Probe::Job(_)))
             .filter(|check| context.ledger.suspends(check, Some(me), at))
             .map(|check| check.name.clone());
         std::mem::replace(&mut self.names, names.collect()) != self.names

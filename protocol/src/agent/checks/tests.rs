@@ -2,7 +2,7 @@
 //! jitter.
 
 use super::*;
-use crate::document::{Check, Probe, command::Command};
+use crate::document::{Check, parse::check_of};
 
 fn name() -> Name {
     Name::parse("web-alive").unwrap()
@@ -12,9 +12,9 @@ fn check(fail_after: u32, pass_after: u32) -> Check {
     Check {
         every: Duration::from_secs(1),
         timeout: Duration::from_secs(1),
-        fail_after,
+        fail_after: Some(fail_after),
         pass_after,
-        ..Check::new(name(), Probe::Command(Command::Script("true".to_owned())))
+        ..check_of(&format!("name = '{}'\ncommand = 'true'", name()))
     }
 }
 
@@ -40,7 +40,7 @@ fn verdict(own: &CheckScheduler) -> Option<Verdict> {
 #[test]
 fn verdict_changes_only_after_two_equal_results() {
     let mut own = CheckScheduler::default();
-    own.set([check(2, 2)].iter().map(Check::to_spec), Duration::ZERO, 1);
+    own.set([check(2, 2)].into_iter(), Duration::ZERO, 1);
     assert!(run(&mut own, 1, Verdict::Pass));
     assert!(!run(&mut own, 2, Verdict::Fail));
     assert_eq!(verdict(&own), Some(Verdict::Pass));
@@ -60,13 +60,13 @@ fn removed_check_has_no_result_and_mutes_no_other_check() {
     turn(&mut own, 3_000, [("host", Fail), ("app", Fail)]);
     assert_eq!(muted(&own), Some(named("host")));
     let all = |own: &CheckScheduler| -> Vec<Check> {
-        own.tracked.values().map(|tracked| tracked.check.to_stored()).collect()
+        own.tracked.values().map(|tracked| tracked.check.clone()).collect()
     };
     let same = all(&own);
-    assert!(!own.set(same.iter().map(Check::to_spec), second(4), 1), "nothing was removed");
+    assert!(!own.set(same.into_iter(), second(4), 1), "nothing was removed");
     let mut rest = all(&own);
     rest.retain(|check| check.name == named("app"));
-    assert!(own.set(rest.iter().map(Check::to_spec), second(4), 1));
+    assert!(own.set(rest.into_iter(), second(4), 1));
     assert_eq!(own.states().keys().collect::<Vec<_>>(), [&named("app")]);
     assert_eq!(muted(&own), None);
 }
@@ -74,7 +74,7 @@ fn removed_check_has_no_result_and_mutes_no_other_check() {
 #[test]
 fn check_does_not_start_again_while_it_is_running() {
     let mut own = CheckScheduler::default();
-    own.set([check(2, 1)].iter().map(Check::to_spec), Duration::ZERO, 1);
+    own.set([check(2, 1)].into_iter(), Duration::ZERO, 1);
     assert_eq!(own.start_due(second(1)).len(), 1);
     assert!(own.start_due(second(9)).is_empty(), "the check is still running");
     own.record_run(
@@ -90,7 +90,7 @@ fn check_does_not_start_again_while_it_is_running() {
 #[test]
 fn check_runs_right_after_a_step_and_again_after_settling() {
     let mut own = CheckScheduler::default();
-    own.set([check(1, 1)].iter().map(Check::to_spec), Duration::ZERO, 1);
+    own.set([check(1, 1)].into_iter(), Duration::ZERO, 1);
     run(&mut own, 1, Verdict::Fail);
     let settle = Duration::from_millis(500);
     own.verify(&name(), (IncidentId(9), 1), second(1), settle);
@@ -107,7 +107,7 @@ fn check_runs_right_after_a_step_and_again_after_settling() {
 #[test]
 fn check_run_started_before_the_step_ended_does_not_verify_it() {
     let mut own = CheckScheduler::default();
-    own.set([check(1, 1)].iter().map(Check::to_spec), Duration::ZERO, 1);
+    own.set([check(1, 1)].into_iter(), Duration::ZERO, 1);
     run(&mut own, 1, Verdict::Fail);
     assert_eq!(own.start_due(second(2)).len(), 1);
     own.verify(&name(), (IncidentId(9), 1), second(3), Duration::ZERO);
@@ -134,7 +134,7 @@ fn family() -> CheckScheduler {
     let depends_on = std::collections::BTreeSet::from([named("host"), named("elsewhere")]);
     let child = Check { name: named("app"), depends_on, ..check(1, 1) };
     let mut own = CheckScheduler::default();
-    own.set([parent, child].iter().map(Check::to_spec), Duration::ZERO, 1);
+    own.set([parent, child].into_iter(), Duration::ZERO, 1);
     own
 }
 
@@ -207,7 +207,7 @@ fn child_check_is_not_muted_while_its_parent_passes() {
 fn flapping_is_reported_only_if_enabled() {
     for flapping in [true, false] {
         let mut own = CheckScheduler::default();
-        own.set([Check { flapping, ..check(1, 1) }].iter().map(Check::to_spec), Duration::ZERO, 1);
+        own.set([Check { flapping, ..check(1, 1) }].into_iter(), Duration::ZERO, 1);
         let flaps = |own: &CheckScheduler| own.states()[&name()].flapping;
         for at in 1..=6 {
             run(&mut own, at, if at % 2 == 0 { Verdict::Fail } else { Verdict::Pass });
@@ -229,7 +229,7 @@ fn flapping_is_reported_only_if_enabled() {
 fn check_without_results_becomes_unknown_until_the_next_result() {
     let mut own = CheckScheduler::default();
     let slow = Check { stale_after: second(10), ..check(1, 1) };
-    own.set([slow].iter().map(Check::to_spec), Duration::ZERO, 1);
+    own.set([slow].into_iter(), Duration::ZERO, 1);
     run(&mut own, 1, Verdict::Pass);
     assert_eq!(own.start_due(second(2)).len(), 1, "this run never ends");
     assert_eq!(own.next_due(), Some(second(11)));
@@ -252,7 +252,7 @@ fn check_without_results_becomes_unknown_until_the_next_result() {
 fn jitter_delays_each_run_but_does_not_shift_the_schedule() {
     let mut own = CheckScheduler::default();
     let jitter = Duration::from_millis(500);
-    own.set([Check { jitter, ..check(1, 1) }].iter().map(Check::to_spec), Duration::ZERO, 1);
+    own.set([Check { jitter, ..check(1, 1) }].into_iter(), Duration::ZERO, 1);
     let first = own.next_due().unwrap();
     let mut offsets = std::collections::BTreeSet::new();
     for turn in 0..100 {

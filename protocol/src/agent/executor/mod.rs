@@ -177,9 +177,8 @@ impl Agent {
             let now_already = step.is_some_and(|step| step.verify.is_none() && step.undo.is_none())
                 && incident.plan.as_ref().is_some_and(|plan| !plan.sequence);
             if now_already {
-                let format = self.context.ledger.format();
-                let settle =
-                    step.map_or(Duration::ZERO, |step| step.time_to_recover(format, outcome));
+                let settle = step
+                    .map_or(Duration::ZERO, |step| self.context.ledger.settle_of(step, outcome));
                 self.checks.verify_step(
                     check,
                     key,

@@ -9,7 +9,7 @@ use crate::{
         failure_detector::suspicion::SuspicionTracker,
         leader::{aggregate_checks::LeaderChecks, proposals::PendingProposals},
     },
-    document::spec::ProbeSpec,
+    document::Probe,
     ledger::incident::Incident,
     record::Record,
     types::{
@@ -89,8 +89,8 @@ impl AgentContext {
         at: Timestamp,
     ) -> BTreeMap<(PeerId, Name), CheckState> {
         let mut states = BTreeMap::new();
-        for check in self.ledger.documents().check_specs() {
-            let ProbeSpec::Alert(probe) = &check.probe else { continue };
+        for check in self.ledger.documents().checks() {
+            let Probe::Alert(probe) = &check.probe else { continue };
             for (agentless_host, member) in self.ledger.roster().agentless_hosts() {
                 if !check.selector.fits(&member.labels)
                     || self.ledger.suspends(check, Some(agentless_host), at)
@@ -121,7 +121,7 @@ impl AgentContext {
     pub(super) fn claim_within(&self, worker: PeerId) -> Option<Duration> {
         let roster = self.ledger.roster();
         let member = roster.member(worker).filter(|_| roster.is_agentless(worker))?;
-        let mut agentless_hosts = self.ledger.documents().agentless_host_specs();
+        let mut agentless_hosts = self.ledger.documents().agentless_hosts();
         let agentless_host =
             agentless_hosts.find(|agentless_host| agentless_host.name == member.info().name);
         agentless_host.map(|agentless_host| agentless_host.claim_within)

@@ -7,7 +7,7 @@
 use super::check_incidents::failure;
 use crate::{
     agent::{Output, Proposal, context::AgentContext, leader::proposals::PendingProposals},
-    document::spec::{AggregateSpec, CheckSpec, ProbeSpec},
+    document::{Check, Probe, spec::AggregateSpec},
     record::{Failing, Record, Trigger},
     types::{
         health_report::CheckState,
@@ -95,12 +95,11 @@ enum Says {
 impl AgentContext {
     /// Counts an aggregate check with the results that this host knows; `None` for other kinds of
     /// checks.
-    pub fn count_hosts(&self, check: &CheckSpec) -> Option<Count> {
-        let ProbeSpec::Aggregate(AggregateSpec { check: counted, quorum, .. }) = &check.probe
-        else {
+    pub fn count_hosts(&self, check: &Check) -> Option<Count> {
+        let Probe::Aggregate(AggregateSpec { check: counted, quorum, .. }) = &check.probe else {
             return None;
         };
-        let meant = self.ledger.documents().check_spec(counted)?;
+        let meant = self.ledger.documents().check(counted)?;
         let mut count = Count::default();
         let mut group = BTreeMap::new();
         let mut there = BTreeMap::new();
@@ -188,10 +187,10 @@ impl LeaderChecks {
         out: &mut Vec<Output>,
     ) {
         let at = context.clock.now(now);
-        let counts: Vec<(CheckSpec, Count)> = context
+        let counts: Vec<(Check, Count)> = context
             .ledger
             .documents()
-            .check_specs()
+            .checks()
             // `count` returns `None` for other kinds of checks, which avoids cloning thousands of
             // them each time.
             .filter_map(|check| context.count_hosts(check).map(|count| (check.clone(), count)))
@@ -228,7 +227,7 @@ impl LeaderChecks {
 /// Turns a count into a verdict. A new verdict must last for `fail_after` or `pass_after`
 /// intervals.
 fn judge(
-    check: &CheckSpec,
+    check: &Check,
     count: &Count,
     known: Option<&Counted>,
     (mono, at): (Duration, Timestamp),

@@ -6,7 +6,7 @@
 
 use crate::{
     agent::{Output, Proposal, context::AgentContext, leader::proposals::PendingProposals},
-    document::spec::CheckSpec,
+    document::Check,
     ledger::incident::Subject,
     record::{Record, Trigger},
     types::{
@@ -60,7 +60,7 @@ pub(super) fn open_failing_checks(
         let mut opening =
             BTreeSet::from_iter(checks.iter().filter(is_opening).filter_map(outage_of));
         for check in checks {
-            let meant = context.ledger.documents_for(peer).check_spec(check);
+            let meant = context.ledger.documents_for(peer).check(check);
             let meant = meant.filter(|meant| {
                 meant.selector.fits(&member.labels)
                     && meant.from.is_none()
@@ -95,7 +95,7 @@ impl AgentContext {
         &self,
         member: &Member,
         report: &Report,
-        (name, check): (&Name, &CheckSpec),
+        (name, check): (&Name, &Check),
         state: &CheckState,
         at: Timestamp,
     ) -> Option<Trigger> {

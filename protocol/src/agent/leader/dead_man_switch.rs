@@ -71,7 +71,7 @@ impl DeadManSwitch {
         now: Now,
         out: &mut Vec<Output>,
     ) {
-        let wanted = context.ledger.settings().check_in;
+        let wanted = context.ledger.settings().check_in.clone();
         if self.called != wanted {
             self.forget();
             self.called = wanted;
@@ -106,7 +106,7 @@ impl AgentContext {
     /// Why the leader's calls to the external dead man's switch fail, according to the leader's
     /// health report.
     pub fn check_in_problem(&self) -> Option<&str> {
-        let wanted = self.ledger.settings().check_in;
+        let wanted = &self.ledger.settings().check_in;
         let report = self.view.report(self.raft_status.leader.filter(|_| wanted.is_some())?)?;
         report.facts.get(CHECK_IN_FACT).map(String::as_str)
     }

@@ -3,7 +3,7 @@
 use super::probe_wording::Wording;
 use crate::{
     agent::context::AgentContext,
-    document::spec::ProbeSpec,
+    document::Probe,
     explain::{cause, subject_of},
     ledger::{incident::Incident, jobs::TroubleKind, shared_check::spec_of_others},
     record::Trigger,
@@ -21,8 +21,7 @@ impl AgentContext {
     /// The name of the site or the service, and whether it is a site.
     pub(super) fn service_of(&self, incident: &Incident) -> Option<(String, bool)> {
         let Trigger::Check { check, .. } = &incident.trigger else { return None };
-        let is_site =
-            matches!(self.ledger.check_spec_for(incident.peer, check)?.probe, ProbeSpec::Site(_));
+        let is_site = matches!(self.ledger.check_for(incident.peer, check)?.probe, Probe::Site(_));
         let service = self.details_of(incident).service;
         let name = if is_site { subject_of(check) } else { &service };
         let is_heard =
@@ -64,7 +63,7 @@ impl AgentContext {
             return Some(format!("job \"{name}\" {state}"));
         }
         let Trigger::Check { check, verdict, .. } = &incident.trigger else { return None };
-        let probe = &self.ledger.check_spec_for(incident.peer, check)?.probe;
+        let probe = &self.ledger.check_for(incident.peer, check)?.probe;
         if let Some(words) = Wording::of(probe).filter(|_| *verdict == Verdict::Fail) {
             return Some(words.problem);
         }
@@ -75,10 +74,10 @@ impl AgentContext {
     fn result_as_title(&self, incident: &Incident) -> Option<(String, String)> {
         let Trigger::Check { check, summary, .. } = &incident.trigger else { return None };
         let result = cause::redacted(incident, summary);
-        let probe = &self.ledger.check_spec_for(incident.peer, check)?.probe;
+        let probe = &self.ledger.check_for(incident.peer, check)?.probe;
         // "/bin/sh: not found" is an error, and no statement about that file.
         let path = result.split(' ').next().filter(|it| {
-            matches!(probe, ProbeSpec::Command(_)) && it.starts_with('/') && !it.ends_with(':')
+            matches!(probe, Probe::Command(_)) && it.starts_with('/') && !it.ends_with(':')
         });
         let subject = check.item().or(path)?;
         let statement = result.strip_prefix(subject)?.strip_prefix(' ')?;
@@ -91,11 +90,11 @@ impl AgentContext {
         let Trigger::Check { check, verdict: Verdict::Fail, .. } = &incident.trigger else {
             return None;
         };
-        let probe = &self.ledger.check_spec_for(incident.peer, check)?.probe;
-        let subject = if let ProbeSpec::Disk(_) = probe {
+        let probe = &self.ledger.check_for(incident.peer, check)?.probe;
+        let subject = if let Probe::Disk(_) = probe {
             check.item().filter(|it| fits(it)).map(str::to_owned)
         } else {
-            let is_quoted = quotes && matches!(probe, ProbeSpec::Command(_));
+            let is_quoted = quotes && matches!(probe, Probe::Command(_));
             self.result_as_title(incident).filter(|_| is_quoted).map(|(subject, _)| subject)
         };
         let words = Wording::of(probe).map(|it| it.recovery);

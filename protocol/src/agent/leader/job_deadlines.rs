@@ -7,7 +7,7 @@
 
 use crate::{
     agent::{Output, Proposal, context::AgentContext, leader::proposals::PendingProposals},
-    document::spec::{CheckSpec, ProbeSpec},
+    document::{Check, Probe},
     ledger::{
         jobs::{Deadline, Job, RETRIES_WITHIN, WORDS_MAX},
         whole::WholeLedger,
@@ -177,11 +177,11 @@ fn open_jobs(
         return;
     }
     let at = context.clock.now(now);
-    let checks: Vec<&CheckSpec> = context
+    let checks: Vec<&Check> = context
         .ledger
         .documents()
-        .check_specs()
-        .filter(|check| matches!(check.probe, ProbeSpec::Job(_)))
+        .checks()
+        .filter(|check| matches!(check.probe, Probe::Job(_)))
         .collect();
     let mut closed: BTreeMap<&Name, bool> = BTreeMap::new();
     let server = context.info.address.ip().to_string();
@@ -235,7 +235,7 @@ fn open_jobs(
 impl AgentContext {
     /// The host that an incident about a job is opened for. This is the job's own host if the check
     /// selects it. Otherwise it is the first selected host by name, preferably one that is up.
-    pub fn stand_in_for(&self, job: &Job, check: &CheckSpec) -> Option<PeerId> {
+    pub fn stand_in_for(&self, job: &Job, check: &Check) -> Option<PeerId> {
         let fits = |member: &Member| check.selector.fits(&member.labels);
         let group = || self.ledger.roster().hosts().filter(|(_, member)| fits(member));
         let named = job.labels.get("host");
@@ -264,8 +264,8 @@ impl AgentContext {
 
     /// Returns a description if the problem of the job is over.
     pub(super) fn job_is_well(&self, check: &Name, name: &str, since: Timestamp) -> Option<String> {
-        let known = self.ledger.documents().check_spec(check);
-        if !known.is_some_and(|check| matches!(check.probe, ProbeSpec::Job(_))) {
+        let known = self.ledger.documents().check(check);
+        if !known.is_some_and(|check| matches!(check.probe, Probe::Job(_))) {
             return Some(format!("check \"{check}\" no longer monitors jobs"));
         }
         let job_store = self.ledger.whole()?.job_store();
@@ -296,7 +296,7 @@ impl AgentContext {
 
     /// The checks that monitor a job, each with the host that its incident would be opened for.
     pub fn checks_of_job(&self, job: &Job) -> Vec<(Name, Option<PeerId>)> {
-        let checks = self.ledger.documents().check_specs();
+        let checks = self.ledger.documents().checks();
         checks
             .filter(|check| job.is_watched_by(check))
             .map(|check| (check.name.clone(), self.stand_in_for(job, check)))

@@ -107,7 +107,7 @@ impl FailingLadders {
         let at = context.clock.now(now);
         let mut due: Vec<(Name, PeerId, Trigger)> = Vec::new();
         let mut failing_now = BTreeMap::new();
-        for ladder in context.ledger.documents().ladder_specs() {
+        for ladder in context.ledger.documents().ladders() {
             let failing = context.without_closed(failing_on(leader_checks, context, ladder));
             if failing.is_empty() {
                 continue;
@@ -148,7 +148,7 @@ impl FailingLadders {
     ) -> bool {
         let Trigger::Silent { since: silent, .. } = &incident.trigger else { return false };
         let ladder = incident.ladder().filter(|_| incident.attempts.is_empty());
-        let ladder = ladder.and_then(|(ladder, _)| context.ledger.documents().ladder_spec(ladder));
+        let ladder = ladder.and_then(|(ladder, _)| context.ledger.documents().ladder(ladder));
         ladder.is_some_and(|ladder| {
             let failing = self.ladders.get(&ladder.name);
             failing.is_some_and(|failing| at < failing.plus(ladder.quiesce))
@@ -164,7 +164,7 @@ pub(super) fn passes_since(
     one: &Failing,
 ) -> bool {
     let member = context.ledger.roster().member(one.peer);
-    let known = context.ledger.documents().check_spec(&one.check);
+    let known = context.ledger.documents().check(&one.check);
     let meant =
         member.zip(known).is_some_and(|(member, check)| check.selector.fits(&member.labels));
     !meant
@@ -186,7 +186,7 @@ fn failing_on(
             && member.status() == Running::Running
             && ladder.selector.fits(labels);
         for check in checks.iter().filter(|_| current) {
-            let known = context.ledger.documents().check_spec(check);
+            let known = context.ledger.documents().check(check);
             let meant = known.is_some_and(|known| known.selector.fits(labels));
             let fails = |s: &&CheckState| s.verdict == Verdict::Fail && !s.is_left_alone();
             let state = report.checks.get(check).filter(fails);

@@ -57,7 +57,7 @@ impl Agent {
         timer.due = Some(now.mono + LOOK_EVERY);
         let (at, began_at) = (context.clock.now(now), week_began_at(&context.ledger));
         if began_at.is_some_and(|it| at < end_of_week(it))
-            || context.ledger.documents().mesh_spec().no_letter
+            || context.ledger.documents().settings().no_letter
             || context.view.peers().all(|peer| context.view.risks(peer).is_none())
         {
             return;
@@ -156,7 +156,7 @@ pub fn weekly_letter(context: &AgentContext, at: Timestamp) -> Letter {
 /// The unit or the container of its check.
 fn service_of(context: &AgentContext, incident: &Incident) -> Option<String> {
     let check = incident.trigger.check()?;
-    let named = context.ledger.check_spec_for(incident.peer, check)?.watched_service();
+    let named = context.ledger.check_for(incident.peer, check)?.watched_service();
     let item = check.item().filter(|it| !it.contains("://") && !it.starts_with('/'));
     let name = item.map(str::to_owned).or(named.map(|it| it.as_str().to_owned()))?;
     Some(name.trim_start_matches("container:").to_owned())

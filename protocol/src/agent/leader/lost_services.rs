@@ -2,7 +2,7 @@
 
 use crate::{
     agent::{context::AgentContext, paths::summaries},
-    document::spec::ProbeSpec,
+    document::Probe,
     ledger::incident::Incident,
     trigger::description::shortened,
     types::{
@@ -51,10 +51,10 @@ impl AgentContext {
     fn services_with_clients(&self, peer: PeerId) -> BTreeMap<String, BTreeSet<&Name>> {
         let mut all: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
         for check in self.view.report(peer).into_iter().flat_map(|report| report.checks.keys()) {
-            let Some(spec) = self.ledger.documents().check_spec(check) else { continue };
+            let Some(spec) = self.ledger.documents().check(check) else { continue };
             let details = self.view.details(peer, check);
-            let is_site = matches!(spec.probe, ProbeSpec::Site(_));
-            let is_asked = is_site || matches!(spec.probe, ProbeSpec::Http(_) | ProbeSpec::Tcp(_));
+            let is_site = matches!(spec.probe, Probe::Site(_));
+            let is_asked = is_site || matches!(spec.probe, Probe::Http(_) | Probe::Tcp(_));
             let is_summary =
                 check.item().is_none() && (spec.items().is_some() || spec.is_unbound());
             if details.is_absent

@@ -211,7 +211,7 @@ impl AgentContext {
         set("verdict", verdict.unwrap_or_default().to_owned());
         if let Some(check) = incident.trigger.check() {
             set("check", check.to_string());
-            if let Some(known) = self.ledger.check_spec_for(incident.peer, check) {
+            if let Some(known) = self.ledger.check_for(incident.peer, check) {
                 set("frequency", format_span(known.every));
             }
         }

@@ -4,11 +4,7 @@
 use super::message::Message;
 use crate::{
     agent::{Agent, Notification},
-    document::{
-        Collect, Notifier,
-        spec::{ProbeSpec, ServiceName},
-        template::CAUSE,
-    },
+    document::{Collect, Notifier, Probe, spec::ServiceName, template::CAUSE},
     ledger::incident::Incident,
     types::id::{IncidentId, PeerId},
 };
@@ -72,12 +68,10 @@ impl Agent {
             && !message.facts.contains_key(CAUSE)
             && self.ledger().documents().quotes(&message.notifier)
             && self.view().is_alive(incident.peer) != Some(false);
-        let check = incident
-            .trigger
-            .check()
-            .and_then(|name| self.ledger().check_spec_for(incident.peer, name));
+        let check =
+            incident.trigger.check().and_then(|name| self.ledger().check_for(incident.peer, name));
         let has_unit = unit_in_evidence(incident).is_some()
-            || check.is_some_and(|check| matches!(check.probe, ProbeSpec::Unit(_)));
+            || check.is_some_and(|check| matches!(check.probe, Probe::Unit(_)));
         (is_wanted && has_unit).then_some(incident.peer)
     }
 
@@ -98,7 +92,7 @@ impl Agent {
             if let Some(ServiceName::Unit(unit)) = check.watched_service() {
                 return Some(unit);
             }
-            if let ProbeSpec::Unit(unit) = check.probe { Some(unit.name) } else { None }
+            if let Probe::Unit(unit) = check.probe { Some(unit.name) } else { None }
         };
         Some((incident, of_check().or_else(|| unit_in_evidence(incident).cloned())?))
     }

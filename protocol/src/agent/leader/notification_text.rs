@@ -113,7 +113,7 @@ impl AgentContext {
         if let Some(effect) = &effect {
             words.rest = words.rest_after(effect, incident, notice.news);
         }
-        let has_link = self.ledger.settings().web_url.is_some();
+        let has_link = !self.ledger.settings().web_urls.is_empty();
         let is_problem = matches!(notice.news, NotificationKind::Called | NotificationKind::Asked);
         if is_problem
             && effect.is_some()
@@ -175,7 +175,7 @@ impl AgentContext {
         if let Some(owner) = &incident.owner {
             parts.closing += &format!(" Owner: {owner}.");
         }
-        if let Some(url) = self.ledger.settings().web_url {
+        if let Some(url) = self.ledger.settings().web_urls.first() {
             parts.link = format!("{url}/incidents/{}", incident.id);
         }
         let other = |(incident, notice): &(&Incident, &Notice)| OtherNotice {
@@ -294,7 +294,7 @@ impl AgentContext {
     fn problem(&self, incident: &Incident, quotes: bool) -> Words {
         let roster = self.ledger.roster();
         // A group or a job that runs elsewhere is not the problem of this host.
-        let is_removed = |check| self.ledger.documents().check_spec(check).is_none();
+        let is_removed = |check| self.ledger.documents().check(check).is_none();
         let stands_in = spec_of_others(&self.ledger, incident).is_some()
             || matches!(&incident.trigger, Trigger::Job { check, .. } if is_removed(check));
         let elsewhere = || incident.source_labels.get("host").cloned().unwrap_or_default();

@@ -103,7 +103,7 @@ impl NotificationQueue {
             return false;
         }
         let sending = self.on_their_way.entry(key).or_default();
-        let notifier = context.ledger.documents().notifier_spec(&notice.notifier);
+        let notifier = context.ledger.documents().notifier(&notice.notifier);
         let waits = sending.again_at > now.mono;
         if sending.result.is_none() {
             // People must learn of a hold, which outlasts its incident.
@@ -193,7 +193,7 @@ impl NotificationQueue {
         let has_few_edits = BTreeSet::from_iter(edits).len() <= EDITS_MAX;
         for (id, notice) in ready {
             let Some(incident) = context.ledger.incidents().get(id) else { continue };
-            let Some(notifier) = context.ledger.documents().notifier_spec(&notice.notifier) else {
+            let Some(notifier) = context.ledger.documents().notifier(&notice.notifier) else {
                 continue;
             };
             let mut group = group_of(incident, notice, notifier);
@@ -237,7 +237,7 @@ impl NotificationQueue {
             if let Some(group) = paused_with.get(&keys[0]).or(group.as_ref()) {
                 self.groups.send(group, &keys, now.mono);
             }
-            let Some(notifier) = context.ledger.documents().notifier_spec(&first.1.notifier) else {
+            let Some(notifier) = context.ledger.documents().notifier(&first.1.notifier) else {
                 continue;
             };
             if let Some(mut message) = context.message(*first, others, notifier, at) {
@@ -246,7 +246,7 @@ impl NotificationQueue {
                     message.text +=
                         " Too many jobs name their own recipients, so these got no copy.";
                 }
-                out.push(Output::Notify { notifier: Box::new(notifier.notifier.clone()), message });
+                out.push(Output::Notify { notifier: Box::new(notifier.clone()), message });
             }
         }
     }
@@ -339,7 +339,7 @@ impl AgentContext {
     /// Returns why this host must not use a notifier. A notifier that runs a program needs operator
     /// signatures that this host can verify. Another leader may be able to.
     pub(in crate::agent) fn objection_to(&self, name: &Name) -> Option<String> {
-        let notifier = self.ledger.documents().notifier_spec(name)?;
+        let notifier = self.ledger.documents().notifier(name)?;
         if !notifier.is_a_way() {
             // The document was changed after the notification was created.
             return Some(format!(
@@ -352,7 +352,7 @@ impl AgentContext {
         if self.policy.observe_only {
             return Some("observe_only is set in hearten.toml of this host".to_owned());
         }
-        let signed = self.is_authorised(self.ledger.documents().notifier_document(name)?);
+        let signed = self.is_signed_notifier(notifier);
         (!signed).then(|| format!("not enough operators signed the program of \"{name}\""))
     }
 }

@@ -1,9 +1,6 @@
 //! What the failure of a check means, for the kinds that watch a part of the host, and no service.
 
-use crate::document::{
-    MeshProbe,
-    spec::{ProbeSpec, guard::Guard},
-};
+use crate::document::{MeshProbe, Probe, spec::guard::Guard};
 
 /// The name of the host follows each text.
 pub(super) struct Wording {
@@ -13,19 +10,19 @@ pub(super) struct Wording {
 
 impl Wording {
     /// `None` if only the name or the result of the check can say it.
-    pub(super) fn of(probe: &ProbeSpec) -> Option<Self> {
-        if let ProbeSpec::Memory(_) = probe {
+    pub(super) fn of(probe: &Probe) -> Option<Self> {
+        if let Probe::Memory(_) = probe {
             Some(Self {
                 problem: "memory is running out".to_owned(),
                 recovery: "there is enough memory again".to_owned(),
             })
-        } else if let ProbeSpec::Smart(drive) = probe {
+        } else if let Probe::Smart(drive) = probe {
             let subject = format!("the drive {}", drive.device);
             Some(Self::about(&subject, ["reports a problem", "is fine again"]))
-        } else if let ProbeSpec::Unit(unit) = probe {
+        } else if let Probe::Unit(unit) = probe {
             let states = ["doesn't start its job", "is active again"];
             unit.name.strip_suffix(".timer").map(|_| Self::about(&unit.name, states))
-        } else if let ProbeSpec::Mesh(spec) = probe {
+        } else if let Probe::Mesh(spec) = probe {
             Self::of_agent(&spec.part)
         } else {
             let guard = match probe.guard()? {

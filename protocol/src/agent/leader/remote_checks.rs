@@ -6,7 +6,7 @@
 use super::aggregate_checks::LeaderChecks;
 use crate::{
     agent::{Output, Proposal, context::AgentContext, leader::proposals::PendingProposals},
-    document::spec::CheckSpec,
+    document::Check,
     record::Record,
     types::{health_report::CheckState, id::PeerId, time::Now, verdict::Verdict},
 };
@@ -22,12 +22,12 @@ pub(crate) struct Opinion {
 
 impl AgentContext {
     /// The hosts that run a check with `from`.
-    pub(crate) fn viewpoints(&self, check: &CheckSpec) -> Vec<PeerId> {
+    pub(crate) fn viewpoints(&self, check: &Check) -> Vec<PeerId> {
         crate::ledger::viewpoints::hosts_for(&self.ledger, check)
     }
 
     /// `None` for a check without `from`.
-    pub(crate) fn opinion(&self, check: &CheckSpec) -> Option<Opinion> {
+    pub(crate) fn opinion(&self, check: &Check) -> Option<Opinion> {
         let Some(from) = &check.from else { return None };
         let (roster, name) = (self.ledger.roster(), check.name.remote());
         let result = |peer: PeerId| {
@@ -113,7 +113,7 @@ impl LeaderChecks {
     ) {
         let at = context.clock.now(now);
         let before = std::mem::take(&mut self.remote);
-        for check in context.ledger.documents().check_specs() {
+        for check in context.ledger.documents().checks() {
             let Some(opinion) =
                 context.opinion(check).filter(|_| !context.ledger.suspends(check, None, at))
             else {

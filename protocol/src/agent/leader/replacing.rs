@@ -10,7 +10,7 @@ use crate::{
             aggregate_checks::LeaderChecks, appoint_voters::VoterChanges, proposals::PROPOSE_AGAIN,
         },
     },
-    document::{By, Step, marks::TIME_TO_RECOVER},
+    document::{By, Step, runbook::TIME_TO_RECOVER},
     ledger::incident::Incident,
     record::{Record, Trigger},
     types::{
@@ -39,7 +39,7 @@ impl AgentContext {
 
     /// A replaced host loses its vote, and the mesh must go on without it.
     pub(super) fn may_replace(&self, incident: &Incident, step: &Step) -> Result<(), Refusal> {
-        if incident.next_part != Part::Act || !self.ledger.step_spec(incident, step).replaces_host {
+        if incident.next_part != Part::Act || !step.replaces_host {
             return Ok(());
         }
         let target = incident.target_of(step);

@@ -47,7 +47,7 @@ pub(super) fn recipients(
     let severity = if is_near { Severity::Warning } else { Severity::Info };
     let mut names = notifiers_for(&context.ledger, labels, severity);
     names.retain(|name| {
-        let notifier = context.ledger.documents().notifier_spec(name);
+        let notifier = context.ledger.documents().notifier(name);
         is_near || notifier.is_some_and(|it| !matches!(it.channel, Channel::PagerDuty { .. }))
     });
     (names, severity)

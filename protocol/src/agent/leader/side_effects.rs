@@ -6,7 +6,7 @@
 use super::verification::{VERIFY_GRACE, time_to_pass};
 use crate::{
     agent::context::AgentContext,
-    document::spec::{CheckSpec, ProbeSpec},
+    document::{Check, Probe},
     ledger::incident::{Attempt, Incident},
     record::Record,
     types::{
@@ -35,15 +35,14 @@ pub(super) fn await_other_checks(
     if !is_awaited {
         return ControlFlow::Continue(());
     }
-    let recovered_at = last.ended_at.unwrap_or(at).plus(incident.time_to_recover(ledger.format()));
-    let due = |check: &CheckSpec| {
-        recovered_at.max(host.since).plus(time_to_pass(check)).plus(VERIFY_GRACE)
-    };
+    let recovered_at = last.ended_at.unwrap_or(at).plus(ledger.settle_after(incident));
+    let due =
+        |check: &Check| recovered_at.max(host.since).plus(time_to_pass(check)).plus(VERIFY_GRACE);
     let report =
         context.view.report(incident.peer).filter(|it| it.generation == host.info().generation);
     let mut waits = false;
     for (name, state) in report.into_iter().flat_map(|report| &report.checks) {
-        let Some(check) = ledger.check_spec_for(incident.peer, name) else { continue };
+        let Some(check) = ledger.check_for(incident.peer, name) else { continue };
         if incident.trigger.check() == Some(name)
             || !has_passed_before(context, incident, first, (name, state))
             || passes_again(incident, last, check, state)
@@ -62,7 +61,7 @@ pub(super) fn await_other_checks(
     // An agent that has just started reports a check only after its first runs.
     let own = ledger
         .documents_for(incident.peer)
-        .check_specs()
+        .checks()
         .filter(|check| check.selector.fits(&host.labels));
     let mut unreported = own.filter(|check| {
         !check.is_judged_by_leader()
@@ -94,17 +93,12 @@ fn has_passed_before(
         && !context.ledger.open_incidents().any(is_older)
 }
 
-fn passes_again(
-    incident: &Incident,
-    last: &Attempt,
-    check: &CheckSpec,
-    state: &CheckState,
-) -> bool {
+fn passes_again(incident: &Incident, last: &Attempt, check: &Check, state: &CheckState) -> bool {
     let is_verified = state.verified.is_some_and(|run| {
         (run.incident, run.attempt) == (incident.id, last.number) && !run.settled
     });
     // An alert can't be asked for, and other hosts have a say in a check with `from`.
-    let is_passive = matches!(check.probe, ProbeSpec::Alert(_)) || check.from.is_some();
+    let is_passive = matches!(check.probe, Probe::Alert(_)) || check.from.is_some();
     state.verdict == Verdict::Pass
         && (is_verified || is_passive || Some(state.since) > last.ended_at)
 }

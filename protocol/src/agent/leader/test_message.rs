@@ -38,12 +38,12 @@ impl Agent {
     ) -> Result<(Notifier, Notification), TestMessageError> {
         let ledger = self.ledger();
         let unknown = || {
-            let known = ledger.documents().notifier_specs().map(|notifier| notifier.name.as_str());
+            let known = ledger.documents().notifiers().map(|notifier| notifier.name.as_str());
             let hint = did_you_mean(name.as_str(), known)
                 .unwrap_or_else(|| "`hearten document list` names them".to_owned());
             TestMessageError::Unknown { notifier: name.clone(), hint }
         };
-        let notifier = ledger.documents().notifier_spec(name).ok_or_else(unknown)?;
+        let notifier = ledger.documents().notifier(name).ok_or_else(unknown)?;
         if !notifier.is_a_way() {
             let others = notifier.channel.routes().iter().flat_map(|route| &route.notify);
             let others: BTreeSet<&str> = others.map(Name::as_str).collect();
@@ -67,6 +67,6 @@ impl Agent {
             explain: format!("hearten notifier test {name}"),
         };
         let message = self.context.message_without_incident(notifier, content, at);
-        Ok((notifier.notifier.clone(), message.ok_or_else(unknown)?))
+        Ok((notifier.clone(), message.ok_or_else(unknown)?))
     }
 }

@@ -183,7 +183,7 @@ impl AgentContext {
     }
 
     fn is_watched(&self, job: &Job) -> bool {
-        self.ledger.documents().check_specs().any(|check| job.is_watched_by(check))
+        self.ledger.documents().checks().any(|check| job.is_watched_by(check))
             && !job.has_no_next_run()
     }
 

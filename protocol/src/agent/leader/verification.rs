@@ -7,7 +7,7 @@ use crate::{
         failure_detector::suspicion::SuspicionTracker,
         leader::{aggregate_checks::LeaderChecks, appoint_voters, ladders, unhandled},
     },
-    document::{Action, Step, marks::TIME_TO_RECOVER, spec::CheckSpec},
+    document::{Action, Check, Step, runbook::TIME_TO_RECOVER},
     fault_injection::{self, InjectedBug},
     ledger::incident::{Attempt, Incident, Reboot},
     record::Trigger,
@@ -60,7 +60,7 @@ impl LeaderChecks {
         }
         match &incident.trigger {
             Trigger::Check { check, verdict, since, .. } => {
-                let known = context.ledger.documents_for(incident.peer).check_spec(check);
+                let known = context.ledger.documents_for(incident.peer).check(check);
                 if known.is_none_or(|check| !check.is_about(&member.info().name, &member.labels)) {
                     return Some(format!("check \"{check}\" no longer applies to this host"));
                 }
@@ -195,12 +195,10 @@ impl AgentContext {
             // The time for the reboot is over.
             return true;
         }
-        let settle = incident.step(attempt.step).map_or(Duration::ZERO, |step| step.settle);
+        let settle = incident.step(attempt.step).and_then(|step| step.settle).unwrap_or_default();
         let recovered_at = ended_at.plus(self.ledger.time_to_recover(incident));
         // The host doesn't wait for the sender of an alert before it gives up on a step.
-        if at < recovered_at
-            && recovered_at > ended_at.plus(incident.time_to_recover(self.ledger.format()))
-        {
+        if at < recovered_at && recovered_at > ended_at.plus(self.ledger.settle_after(incident)) {
             return false;
         }
         match &incident.trigger {
@@ -228,8 +226,7 @@ impl AgentContext {
             Trigger::Operator { check: None, .. } => true,
             Trigger::Check { .. } | Trigger::Ladder { .. } | Trigger::Operator { .. } => {
                 let checks = || incident.trigger.checks(incident.peer);
-                let runs =
-                    checks().filter_map(|(peer, check)| self.ledger.check_spec_for(peer, check));
+                let runs = checks().filter_map(|(peer, check)| self.ledger.check_for(peer, check));
                 let runs = runs.map(time_to_pass).max().unwrap_or_default();
                 at >= recovered_at.plus(runs).plus(VERIFY_GRACE)
                     || checks().any(|check| self.still_fails(incident, check, attempt))
@@ -272,7 +269,7 @@ impl AgentContext {
     fn parent_has_just_started(&self, incident: &Incident, at: Timestamp) -> bool {
         incident.trigger.checks(incident.peer).any(|(peer, check)| {
             let parents =
-                self.ledger.check_spec_for(peer, check).into_iter().flat_map(|it| &it.depends_on);
+                self.ledger.check_for(peer, check).into_iter().flat_map(|it| &it.depends_on);
             parents.filter_map(|parent| self.view.check(peer, parent)).any(|state| {
                 state.verdict == Verdict::Pass && at < state.since.plus(TIME_TO_RECOVER)
             })
@@ -283,7 +280,7 @@ impl AgentContext {
     pub(super) fn awaits_first_result(&self, incident: &Incident, at: Timestamp) -> bool {
         let Trigger::Check { check, .. } = &incident.trigger else { return false };
         let peer = incident.peer;
-        let known = self.ledger.roster().member(peer).zip(self.ledger.check_spec_for(peer, check));
+        let known = self.ledger.roster().member(peer).zip(self.ledger.check_for(peer, check));
         let Some((member, known)) = known else { return false };
         let report = self.view.report(peer).filter(|it| it.generation == member.info().generation);
         member.since > incident.opened_at
@@ -311,7 +308,7 @@ impl AgentContext {
 
 /// How long a check needs to change its verdict to `pass`: one run, and `pass_after - 1` more at
 /// its interval.
-pub(super) fn time_to_pass(check: &CheckSpec) -> Duration {
+pub(super) fn time_to_pass(check: &Check) -> Duration {
     let turn = check.every.max(check.timeout);
     check.timeout.saturating_add(turn.saturating_mul(check.pass_after.saturating_sub(1)))
 }

@@ -107,8 +107,7 @@ impl Agent {
             }
             Phase::Running => Some(if outcome.is_some() { Phase::Verifying } else { phase }),
             Phase::Verifying => {
-                let settle =
-                    incident.next_step()?.time_to_recover(self.context.ledger.format(), outcome?);
+                let settle = self.context.ledger.settle_of(incident.next_step()?, outcome?);
                 let has_succeeded = outcome == Some(Outcome::Succeeded);
                 self.checks.verify_step(check, key, now.mono, settle, has_succeeded);
                 let state =

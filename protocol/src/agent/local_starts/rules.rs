@@ -125,17 +125,16 @@ impl Agent {
         }
         let ledger = &self.context.ledger;
         let within = |span| own.clone().filter(move |start| at.since(start.started_at) < span);
-        if let Some(oldest) = within(plan.repeat.within).next_back() {
+        let repeat = plan.repeat.unwrap_or_default();
+        if let Some(oldest) = within(repeat.within).next_back() {
             let times =
-                number(within(plan.repeat.within).count() + ledger.repeated_starts(incident, at));
-            if !latest.is_solved
-                || (plan.limits_helpful_steps(ledger.format()) && times >= plan.repeat.times)
-            {
+                number(within(repeat.within).count() + ledger.repeated_starts(incident, at));
+            if !latest.is_solved || (ledger.limits_helpful_steps(plan) && times >= repeat.times) {
                 let step = incident.step(0).map(|step| step.name.clone()).unwrap_or_default();
                 return Err(Refusal::Repeated {
                     step,
                     times,
-                    until: oldest.started_at.plus(plan.repeat.within),
+                    until: oldest.started_at.plus(repeat.within),
                 });
             }
         }

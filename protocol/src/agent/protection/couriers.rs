@@ -53,8 +53,7 @@ impl AgentContext {
 
     /// The notifier for the message of another host. With a forged one, that host could read the secrets of this one.
     pub fn signed_notifier(&self, name: &Name) -> Option<Notifier> {
-        let documents = self.ledger.documents();
-        let is_signed = self.is_authorised(documents.notifier_document(name)?);
-        documents.notifier(name).filter(|notifier| is_signed && notifier.is_a_way()).cloned()
+        let notifier = self.ledger.documents().notifier(name)?;
+        (self.is_signed_notifier(notifier) && notifier.is_a_way()).then(|| notifier.clone())
     }
 }

@@ -46,7 +46,7 @@ impl AgentContext {
         if self.ledger.is_slice() || !self.gossips_with(self.info.id) {
             return Vec::new();
         }
-        let notifiers = self.ledger.documents().notifier_specs();
+        let notifiers = self.ledger.documents().notifiers();
         let secrets = notifiers.filter_map(|notifier| self.rare_secret(&notifier.name));
         self.few_voters(at).into_iter().chain(self.few_paths()).chain(secrets).collect()
     }

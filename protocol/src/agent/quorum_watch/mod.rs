@@ -68,9 +68,8 @@ impl Agent {
             let documents = self.context.ledger.documents();
             let mut notifiers = documents.for_the_mesh(&self.context.labels());
             if !is_lost {
-                notifiers.retain(|name| {
-                    documents.notifier_spec(name).is_some_and(|n| n.policy.recovery)
-                });
+                notifiers
+                    .retain(|name| documents.notifier(name).is_some_and(|n| n.policy.recovery));
             }
             if notifiers.is_empty() {
                 self.quorum.told = None;
@@ -130,7 +129,7 @@ impl Agent {
     fn send_quorum_notices(&mut self, now: Now, is_lost: bool, out: &mut Vec<Output>) {
         let (at, outage) = (self.context.clock.now(now), self.quorum.outage());
         for (number, (name, sending)) in &mut self.quorum.sending {
-            let Some(notifier) = self.context.ledger.documents().notifier_spec(name) else {
+            let Some(notifier) = self.context.ledger.documents().notifier(name) else {
                 continue;
             };
             if sending.result.is_some() || sending.again_at > now.mono {
@@ -149,7 +148,7 @@ impl Agent {
                 self.context.quorum_notice(*number, is_lost, outage, &self.quorum.named_before, at);
             if let Some(message) = self.context.message_without_incident(notifier, content, at) {
                 sending.begin(now);
-                out.push(Output::Notify { notifier: Box::new(notifier.notifier.clone()), message });
+                out.push(Output::Notify { notifier: Box::new(notifier.clone()), message });
             }
         }
     }

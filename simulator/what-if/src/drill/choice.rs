@@ -7,10 +7,7 @@ use crate::{
     mesh::{Host, Vote},
 };
 use protocol::{
-    document::{
-        Action, Document, On, Runbook,
-        spec::{CheckSpec, LinkSpec, ProbeSpec},
-    },
+    document::{Action, Check, Document, On, Probe, Runbook, spec::LinkSpec},
     types::{document_key::DocumentKind, id::Name},
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,7 +34,7 @@ impl Choice {
             let (Some(name), hosts) = (failing_name(check), hosts_of(stage, check)) else {
                 // The faults of the check below it make an aggregate fail.
                 choice.unplayable.extend(
-                    (!matches!(check.probe, ProbeSpec::Aggregate(_))).then(|| check.name.clone()),
+                    (!matches!(check.probe, Probe::Aggregate(_))).then(|| check.name.clone()),
                 );
                 continue;
             };
@@ -97,7 +94,7 @@ impl Choice {
     fn add_check(
         &mut self,
         stage: &Stage<'_>,
-        (check, name): (&CheckSpec, &Name),
+        (check, name): (&Check, &Name),
         slice: &Slice<'_>,
         hosts: &[&Host],
     ) {
@@ -160,17 +157,16 @@ fn by_zone<'a>(
 }
 
 /// The name under which a check fails. `None` if it takes an alert, a stream or an unknown job for that.
-pub(super) fn failing_name(check: &CheckSpec) -> Option<Name> {
+pub(super) fn failing_name(check: &Check) -> Option<Name> {
     if let Some(items) = check.items() {
         return Some(check.for_item(&items.pattern.replace('*', "example"))?.name);
     }
-    let is_outside =
-        matches!(check.probe, ProbeSpec::Alert(_) | ProbeSpec::Aggregate(_) | ProbeSpec::Job(_));
+    let is_outside = matches!(check.probe, Probe::Alert(_) | Probe::Aggregate(_) | Probe::Job(_));
     (!is_outside || job_of(check).is_some()).then(|| check.name.clone())
 }
 
 /// Any host stands for a job that names none of the mesh.
-pub(super) fn hosts_of<'a>(stage: &Stage<'a>, check: &CheckSpec) -> Vec<&'a Host> {
+pub(super) fn hosts_of<'a>(stage: &Stage<'a>, check: &Check) -> Vec<&'a Host> {
     let is_named = |host: &&Host| host.is_up && host_of_job(check) == Some(host.name.as_str());
     if let Some(host) = stage.mesh.hosts.iter().find(is_named) {
         return vec![host];
@@ -213,20 +209,20 @@ fn classes<'a>(stage: &Stage<'a>, slice: &Slice<'a>) -> impl Fn(&Host) -> String
 }
 
 /// All that decisions about a check depend on. Its name and its commands are not among that.
-fn shape(check: &CheckSpec, slice: &Slice<'_>, hosts: &[&Host]) -> String {
+fn shape(check: &Check, slice: &Slice<'_>, hosts: &[&Host]) -> String {
     let blank = || Name::parse("x").unwrap_or_else(|_| unreachable!("it is a name"));
     let own: Vec<&str> =
         slice.runbooks().map(|it| it.name.as_str()).chain([check.name.as_str()]).collect();
     let mut shape = format!("{:?}", names(hosts));
     for one in &slice.documents {
-        shape += &if let Some(other) = slice.check_of(one) {
-            let kind = (other.items().is_some(), matches!(other.probe, ProbeSpec::Log(_)));
+        shape += &if let Some(other) = one.document.as_check() {
+            let kind = (other.items().is_some(), matches!(other.probe, Probe::Log(_)));
             let is_plain = other == check
                 && other.from.is_none()
-                && !matches!(other.probe, ProbeSpec::Job(_) | ProbeSpec::Plugin(_));
-            let plain = CheckSpec {
+                && !matches!(other.probe, Probe::Job(_) | Probe::Plugin(_));
+            let plain = Check {
                 name: blank(),
-                probe: ProbeSpec::Link(LinkSpec { link: String::new() }),
+                probe: Probe::Link(LinkSpec { link: String::new() }),
                 except: Vec::new(),
                 max_items: None,
                 ..other.clone()

@@ -6,10 +6,7 @@ use crate::{
     script::{Row, Script, check_says, names, row},
 };
 use protocol::{
-    document::{
-        Jobs, On,
-        spec::{CheckSpec, OnSpec, ProbeSpec},
-    },
+    document::{Check, Jobs, On, Probe},
     text::counted,
     types::{id::Name, time::Timestamp},
 };
@@ -165,12 +162,10 @@ impl<'a> Stage<'a> {
             noticed_within = noticed_within
                 .max(check.map_or(Duration::ZERO, |check| time_to_notice(check, hurries)));
             script.given.push((at, event(part, check)));
-            let answers = |on: &On| match on.spec() {
-                OnSpec::Ladder(_) => !matches!(part, Part::NotifierDown(_)),
-                OnSpec::Peer(_) => part.is_silence(),
-                OnSpec::Check(_) | OnSpec::Operator => {
-                    check.is_some_and(|it| on.check() == Some(&it.name))
-                }
+            let answers = |on: &On| match on {
+                On::Ladder(_) => !matches!(part, Part::NotifierDown(_)),
+                On::Peer(_) => part.is_silence(),
+                On::Check(_) | On::Operator => check.is_some_and(|it| on.check() == Some(&it.name)),
             };
             let result = match part.repair() {
                 Repair::Helps => row!["helps" = true],
@@ -194,7 +189,7 @@ impl<'a> Stage<'a> {
     }
 }
 
-pub(super) fn event(part: &Part, check: Option<&CheckSpec>) -> Row {
+pub(super) fn event(part: &Part, check: Option<&Check>) -> Row {
     match part {
         Part::Check { check: name, hosts, .. } => match check.and_then(job_of) {
             Some(job) => row!["job" = job, "sends" = "fail"],
@@ -207,18 +202,18 @@ pub(super) fn event(part: &Part, check: Option<&CheckSpec>) -> Row {
 }
 
 /// The job that a check declares.
-pub(crate) fn job_of(check: &CheckSpec) -> Option<&str> {
-    let ProbeSpec::Job(probe) = &check.probe else { return None };
+pub(crate) fn job_of(check: &Check) -> Option<&str> {
+    let Probe::Job(probe) = &check.probe else { return None };
     if let Jobs::Job(job) = &probe.jobs { Some(&job.name) } else { None }
 }
 
 /// An item needs one more run, which finds it.
-pub(super) fn time_to_notice(check: &CheckSpec, hurries: bool) -> Duration {
-    if let ProbeSpec::Job(probe) = &check.probe {
+pub(super) fn time_to_notice(check: &Check, hurries: bool) -> Duration {
+    if let Probe::Job(probe) = &check.probe {
         return probe.failing_for;
     }
-    let runs = |one: &CheckSpec| one.runs_to_fail() + u32::from(one.items().is_some());
-    let time = |one: &CheckSpec| {
+    let runs = |one: &Check| one.runs_to_fail() + u32::from(one.items().is_some());
+    let time = |one: &Check| {
         if hurries { one.every.min(SLOW) } else { one.every + one.jitter }.saturating_mul(runs(one))
     };
     check.variants().map(time).max().unwrap_or_default()

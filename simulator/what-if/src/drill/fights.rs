@@ -9,7 +9,7 @@ use super::{
 };
 use crate::script::{Script, check_says, row};
 use protocol::{
-    document::{Mode, Runbook, Step, spec::ProbeSpec},
+    document::{Mode, Probe, Runbook, Step},
     drill_report::{Surprise, SurpriseKind},
     service::ServiceStep,
     types::id::Name,
@@ -77,7 +77,7 @@ pub(super) fn candidates<'a>(stage: &Stage<'a>) -> Vec<Candidate<'a>> {
             };
             for unit in units(step, &STOPS).into_iter().filter(|unit| !comes_back(unit)) {
                 let starts = |other: &&Runbook| {
-                    let watches = check_of(other).is_some_and(|it| matches!(&it.probe, ProbeSpec::Unit(it) if !it.only_failed && it.name.trim_end_matches(".service") == unit));
+                    let watches = check_of(other).is_some_and(|it| matches!(&it.probe, Probe::Unit(it) if !it.only_failed && it.name.trim_end_matches(".service") == unit));
                     // A recipe leaves a stopped service alone.
                     let mut commands = other.steps.iter().filter_map(|it| it.action.command());
                     let watches = watches && !commands.any(ServiceStep::is_meant_by);

@@ -5,7 +5,7 @@ use super::{
     remedy::{self, Finding},
 };
 use protocol::{
-    document::{By, spec::ProbeSpec},
+    document::{By, Probe},
     ledger::{
         incident::{Fact, Incident},
         past::Handling,
@@ -90,7 +90,7 @@ impl Watcher<'_> {
         let is_general = |one: &Incident| {
             let aggregate = one.trigger.check().and_then(|name| self.stage.catalog.check(name));
             matches!(one.trigger, Trigger::Storm { .. } | Trigger::NotifierFailed { .. })
-                || aggregate.is_some_and(|check| matches!(check.probe, ProbeSpec::Aggregate(_)))
+                || aggregate.is_some_and(|check| matches!(check.probe, Probe::Aggregate(_)))
         };
         let mut all: Vec<&Incident> = ledger
             .incidents()

@@ -2,7 +2,7 @@
 
 use crate::catalog::Catalog;
 use protocol::{
-    document::{Document, Severity, spec::NotifierSpec},
+    document::{Document, Notifier, Severity},
     types::{format::Format, time::Timestamp},
 };
 use std::time::Duration;
@@ -37,7 +37,7 @@ pub(super) fn worst_hour(catalog: &Catalog, now: Timestamp) -> Timestamp {
         catalog.documents().filter(is_active).count()
     };
     let awake = |start: &Timestamp| {
-        let is_awake = |notifier: &&NotifierSpec| {
+        let is_awake = |notifier: &&Notifier| {
             let quiet = notifier.policy.quiet_until(Severity::Critical, *start);
             quiet.is_none_or(|until| until.since(*start) < HOUR / 2)
         };

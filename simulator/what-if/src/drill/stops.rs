@@ -7,7 +7,7 @@ use super::{
 };
 use crate::script::{Script, row};
 use protocol::{
-    document::spec::CheckSpec,
+    document::Check,
     ledger::past::{Handling, runs},
     types::{id::Name, service_status::ServiceStatus},
 };
@@ -36,7 +36,7 @@ pub struct Stop {
 }
 
 /// The checks that know their service, or whose runbook starts one.
-pub(super) fn candidates<'a>(stage: &Stage<'a>) -> Vec<(&'a CheckSpec, Name)> {
+pub(super) fn candidates<'a>(stage: &Stage<'a>) -> Vec<(&'a Check, Name)> {
     let starts = stage
         .catalog
         .runbooks()
@@ -49,11 +49,7 @@ pub(super) fn candidates<'a>(stage: &Stage<'a>) -> Vec<(&'a CheckSpec, Name)> {
     checks.filter_map(|check| Some((check, hosts_of(stage, check).first()?.name.clone()))).collect()
 }
 
-pub(super) fn play(
-    stage: &Stage<'_>,
-    check: &CheckSpec,
-    host: &Name,
-) -> Result<Option<Stop>, String> {
+pub(super) fn play(stage: &Stage<'_>, check: &Check, host: &Name) -> Result<Option<Stop>, String> {
     let Some(name) = failing_name(check) else { return Ok(None) };
     let slice = stage.catalog.slice(&[&name], &[], false);
     let title = format!("an admin stops the service of \"{}\"", check.name);

@@ -9,7 +9,7 @@ use super::{
     stops::ASK_A_SERVICE,
 };
 use protocol::{
-    document::{By, Document, Mode, Runbook, Selector, spec::CheckSpec},
+    document::{By, Check, Document, Mode, Runbook, Selector},
     ledger::past::runs,
     types::{
         format::Format,
@@ -71,7 +71,7 @@ pub(super) fn of(drill: &Drill<'_>, stage: &Stage<'_>) -> Result<Vec<Warning>, S
     Ok(all)
 }
 
-fn is_on_hosts(check: &CheckSpec) -> bool {
+fn is_on_hosts(check: &Check) -> bool {
     !check.is_judged_by_leader() && check.from.is_none()
 }
 
@@ -82,7 +82,7 @@ fn fits_no_host(drill: &Drill<'_>, selectors: &[&Selector]) -> bool {
     !agentless && !fit(&Labels::new()) && !drill.mesh.hosts.iter().any(|host| fit(&host.labels))
 }
 
-fn of_check(drill: &Drill<'_>, check: &CheckSpec) -> Option<Warning> {
+fn of_check(drill: &Drill<'_>, check: &Check) -> Option<Warning> {
     let name = (!check.is_judged_by_leader()).then_some(&check.name)?;
     if fits_no_host(drill, &[&check.selector]) {
         let effect = format!("check \"{name}\" runs nowhere: no host has {}", check.selector);
@@ -98,7 +98,7 @@ fn of_check(drill: &Drill<'_>, check: &CheckSpec) -> Option<Warning> {
     })
 }
 
-fn idle(drill: &Drill<'_>, runbook: &Runbook, check: Option<&CheckSpec>) -> Option<Warning> {
+fn idle(drill: &Drill<'_>, runbook: &Runbook, check: Option<&Check>) -> Option<Warning> {
     let (name, of_check) = (&runbook.name, check.map(|check| &check.selector));
     let both = Vec::from_iter(of_check.into_iter().chain([&runbook.selector]));
     // A check without hosts has its own warning.
@@ -133,7 +133,7 @@ fn on_wrong_host(runbook: &Runbook) -> Option<Warning> {
 fn reboots_at_once(
     stage: &Stage<'_>,
     runbook: &Runbook,
-    check: &CheckSpec,
+    check: &Check,
 ) -> Result<Option<Warning>, String> {
     let hosts = Vec::from_iter(hosts_of(stage, check).iter().map(|host| host.name.clone()));
     let (all, reboots) = (hosts.len(), runbook.steps.iter().any(|step| step.reboot));

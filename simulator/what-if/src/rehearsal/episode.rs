@@ -7,7 +7,7 @@ use crate::{
     script::{Script, check_says, names, row},
 };
 use protocol::{
-    document::spec::{CheckSpec, ProbeSpec},
+    document::{Check, Probe},
     ledger::past::{Cause, HumanAction, PastIncident},
     types::{document_key::DocumentKind, id::Name, time::Timestamp},
 };
@@ -68,8 +68,8 @@ impl<'a> Case<'a> {
         for name in checks_of(&past.cause) {
             let check =
                 present.check(name).ok_or("of checks that no longer exist")?.for_host(&host.labels);
-            if matches!(check.probe, ProbeSpec::Job(_)) && job_of(check).is_none()
-                || matches!(check.probe, ProbeSpec::Alert(_) | ProbeSpec::Aggregate(_))
+            if matches!(check.probe, Probe::Job(_)) && job_of(check).is_none()
+                || matches!(check.probe, Probe::Alert(_) | Probe::Aggregate(_))
             {
                 return Err("of alerts, of groups, or of jobs that register themselves");
             } else if job_of(check).is_none() {
@@ -125,7 +125,7 @@ impl<'a> Case<'a> {
     fn add_to(&self, script: &mut Script, catalog: &Catalog) {
         let (past, starts, host) = (self.past, script.starts, self.past.host.as_str());
         let known = |name: &&Name| script.mesh.host(name).is_some();
-        let seen_by = |check: &CheckSpec, own: &Name| {
+        let seen_by = |check: &Check, own: &Name| {
             let all = script
                 .mesh
                 .hosts
@@ -222,7 +222,7 @@ impl<'a> Episode<'a> {
             });
             own.map(|it| {
                 it.cooldown
-                    .max(it.repeat.within)
+                    .max(it.repeat.unwrap_or_default().within)
                     .max(it.breaker.map_or(Duration::ZERO, |it| it.within))
             })
             .max()

@@ -187,7 +187,7 @@ impl Rehearsal<'_> {
         new: &Catalog,
     ) -> Result<Vec<Comparison>, String> {
         let present = replay(episode, self.mesh, self.present, self.now)?;
-        let documents = |catalog| Vec::from_iter(episode.slice(catalog).specs());
+        let documents = |catalog| Vec::from_iter(episode.slice(catalog).documents());
         let changed = if documents(self.present) == documents(new) {
             present.clone()
         } else {

@@ -11,7 +11,7 @@ use node_host::{
 };
 use protocol::{
     agent::service_steps::{is_free_to_act, may_heal},
-    document::spec::ProbeSpec,
+    document::Probe,
     service::{Phase, ServiceState},
     types::healing::{RepairClaim, RepairKind},
 };
@@ -152,7 +152,7 @@ impl Repair<'_> {
         if let Some(reason) = found.reason_to_ask {
             return Ok(Err(reason));
         }
-        let is_probe = matches!(check.probe, ProbeSpec::Http(_) | ProbeSpec::Container(_));
+        let is_probe = matches!(check.probe, Probe::Http(_) | Probe::Container(_));
         let own = Suspect { probe: is_probe.then_some(check.name), ..found.suspect };
         let own = suspect.insert(target.running().suspect(facts, own));
         let stall = Running::stall_since(facts, own, Duration::ZERO).await;

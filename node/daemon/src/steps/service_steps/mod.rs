@@ -21,10 +21,7 @@ use node_host::{
 };
 use protocol::{
     agent::{WorkOrder, output::Variables, standing_approvals::approvals_in_place_of_a_person},
-    document::{
-        parse::standing_approval::StandingApproval,
-        spec::{CheckSpec, ProbeSpec, ServiceName},
-    },
+    document::{Check, Probe, parse::standing_approval::StandingApproval, spec::ServiceName},
     explain::cause,
     record::attempt_report::AttemptReport,
     service::{Phase, ServiceAction, ServiceStep, StepTarget},
@@ -75,7 +72,7 @@ pub(crate) async fn confirm_failure(daemon: &Daemon, order: &WorkOrder) -> Resul
     must_fail(&check, check_runner::run(daemon, &check, variables).await.0.verdict)
 }
 
-fn must_fail(check: &CheckSpec, verdict: Verdict) -> Result<(), StepError> {
+fn must_fail(check: &Check, verdict: Verdict) -> Result<(), StepError> {
     match verdict {
         Verdict::Fail => Ok(()),
         Verdict::Pass | Verdict::Warn => {
@@ -88,7 +85,7 @@ fn must_fail(check: &CheckSpec, verdict: Verdict) -> Result<(), StepError> {
 }
 
 /// The check whose incident the step belongs to.
-fn check_of(daemon: &Daemon, order: &WorkOrder) -> Result<(CheckSpec, Variables), String> {
+fn check_of(daemon: &Daemon, order: &WorkOrder) -> Result<(Check, Variables), String> {
     let agent = daemon.agent();
     let incident = agent.incident_of_step(order.incident);
     let check = incident.and_then(|one| one.trigger.checks(one.peer).next());
@@ -121,10 +118,10 @@ impl Repair<'_> {
                 (kind, Some(name), Vec::new())
             }
             StepTarget::Unit { name, configuration } => match (&probe, ServiceName::parse(&name)) {
-                (Ok(ProbeSpec::Program(item)), _) if item.name == name => {
+                (Ok(Probe::Program(item)), _) if item.name == name => {
                     (TargetKind::Program, Some(name), configuration)
                 }
-                (Ok(ProbeSpec::Work(_)), ServiceName::Container(name)) => {
+                (Ok(Probe::Work(_)), ServiceName::Container(name)) => {
                     (TargetKind::Container, Some(name), configuration)
                 }
                 _ => (TargetKind::Unit, Some(name), configuration),
@@ -161,8 +158,7 @@ impl Repair<'_> {
             }
         };
         // These checks can't tell a start from a failure.
-        if output.is_some() && heals && matches!(probe, Ok(ProbeSpec::Site(_) | ProbeSpec::Work(_)))
-        {
+        if output.is_some() && heals && matches!(probe, Ok(Probe::Site(_) | Probe::Work(_))) {
             healing::await_start(self.daemon, &check_of(self.daemon, self.order)?, &name).await;
         }
         Ok(output)

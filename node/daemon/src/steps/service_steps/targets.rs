@@ -8,7 +8,7 @@ use node_host::{
     services::{ContainerService, ProgramService, Target, UnitService, uptime},
 };
 use protocol::{
-    document::spec::ProbeSpec,
+    document::Probe,
     service::{Phase, ServiceAction, ServiceState},
     types::verdict::Verdict,
 };
@@ -28,7 +28,7 @@ impl Repair<'_> {
         let is_named = self.environment.get("HEARTEN_ITEM") != Some(name)
             || check.as_ref().is_ok_and(|(check, _)| check.is_for_known_services());
         let is_of_site =
-            check.as_ref().is_ok_and(|(check, _)| matches!(check.probe, ProbeSpec::Site(_)));
+            check.as_ref().is_ok_and(|(check, _)| matches!(check.probe, Probe::Site(_)));
         let mut unit = UnitService::read(facts, name, is_named && !is_of_site).await?;
         if action == ServiceAction::Start
             || (heals && is_of_site && matches!(unit.facts.phase, Phase::Ended(_)))
@@ -37,7 +37,7 @@ impl Repair<'_> {
         }
         let (check, variables) = check?;
         // Such a check has no address whose queue could show that the service is frozen.
-        let is_indirect = is_of_site || matches!(check.probe, ProbeSpec::Work(_));
+        let is_indirect = is_of_site || matches!(check.probe, Probe::Work(_));
         if !(heals && is_indirect) || self.has_approval() {
             let address = address_of(facts, &check).await?;
             let passes = async {

@@ -273,8 +273,7 @@ fn search_that_runs_out_of_time_continues_in_the_next_run() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("dump");
     fs::write(&path, "a line\n".repeat(400_000) + "ERROR\n").unwrap();
-    let ProbeSpec::File(probe) = spec("file = { path = '/a', not_contains = 'ERROR' }").probe
-    else {
+    let Probe::File(probe) = spec("file = { path = '/a', not_contains = 'ERROR' }").probe else {
         panic!("a file")
     };
     let mut searches = file_content::Searches::default();

@@ -11,7 +11,7 @@ async fn run_with_file(secrets: &str, lines: &str) -> CheckRun {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, secrets).unwrap();
     let (check, secrets) =
-        (CheckSpec { timeout: LONG, ..spec(lines) }, Secrets::at(file.path().into()));
+        (Check { timeout: LONG, ..spec(lines) }, Secrets::at(file.path().into()));
     let (mut run, _) = run_spec(&check, &Environment::default(), &tools(), Some(&secrets)).await;
     run.command.clear();
     assert!(!format!("{run:?}").contains("Qx7#"), "{run:?}");

@@ -32,7 +32,7 @@ pub(crate) fn tools() -> Tools {
 }
 
 /// Parses a check from these TOML lines.
-fn spec(lines: &str) -> CheckSpec {
+fn spec(lines: &str) -> Check {
     let text = format!(
         "[[check]]
 name = \"it\"
@@ -42,11 +42,11 @@ every = \"30s\"
     );
     let source = Source { file: "it.toml".to_owned(), text };
     let parsed = parse(&source).unwrap_or_else(|problems| panic!("{problems}"));
-    parsed[0].spec().as_check().unwrap().clone()
+    parsed[0].document.as_check().unwrap().clone()
 }
 
 async fn run_with(tools: &Tools, lines: &str, timeout: Duration) -> CheckRun {
-    let check = CheckSpec { timeout, ..spec(lines) };
+    let check = Check { timeout, ..spec(lines) };
     let variables = BTreeMap::from([("HEARTEN_HOST".to_owned(), "web-1".to_owned())]);
     run_spec(&check, &Environment::from(variables), tools, None).await.0
 }

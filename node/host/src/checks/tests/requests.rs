@@ -222,7 +222,7 @@ async fn plain_exit_codes_only_pass_or_fail() {
 #[tokio::test]
 async fn refusal_is_told_from_an_answer_that_quotes_one() {
     let observed = async |lines: String| {
-        let check = CheckSpec { timeout: LONG, ..spec(&lines) };
+        let check = Check { timeout: LONG, ..spec(&lines) };
         let (run, observation) = run_spec(&check, &Environment::default(), &tools(), None).await;
         assert_eq!(run.verdict, Verdict::Fail, "{}", run.summary);
         observation

@@ -20,10 +20,10 @@ impl SwarmServices {
 
     fn of(listed: &[Value]) -> Self {
         let is_lasting = |it: &&Value| {
-            ["Replicated", "Global"].iter().any(|mode| it["Spec"]["Mode"].get(mode).is_some())
+            ["Replicated", "Global"].iter().any(|mode| it["Document"]["Mode"].get(mode).is_some())
         };
         let entry = |it: &Value| {
-            let (name, id) = (it["Spec"]["Name"].as_str()?, it["ID"].as_str()?);
+            let (name, id) = (it["Document"]["Name"].as_str()?, it["ID"].as_str()?);
             Some((name.to_owned(), (id.to_owned(), it["ServiceStatus"]["DesiredTasks"].as_u64()?)))
         };
         Self(listed.iter().filter(is_lasting).filter_map(entry).collect())
@@ -76,7 +76,7 @@ mod tests {
 
     #[test]
     fn job_is_no_service_and_a_task_on_a_lost_node_does_not_run() {
-        let service = |name: &str, mode: &str| json!({ "ID": "a", "Spec": { "Name": name, "Mode": { mode: {} } }, "ServiceStatus": { "DesiredTasks": 1 } });
+        let service = |name: &str, mode: &str| json!({ "ID": "a", "Document": { "Name": name, "Mode": { mode: {} } }, "ServiceStatus": { "DesiredTasks": 1 } });
         let all =
             SwarmServices::of(&[service("web", "Replicated"), service("backup", "ReplicatedJob")]);
         assert_eq!(Vec::from_iter(all.names()), ["web"]);

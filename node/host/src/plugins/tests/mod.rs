@@ -7,10 +7,7 @@ use crate::{
     checks::{self as check, CheckRun, run_spec, tools::HostInfo},
     process::tests::{HOUR, alive_with, must_end},
 };
-use protocol::{
-    document::{Check, FactKind, Probe, Setting, command::Command, spec::ProbeSpec},
-    types::id::Name,
-};
+use protocol::document::{Check, FactKind, Probe, Setting};
 use serde_json::Value;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -55,13 +52,11 @@ impl Bench {
         PluginSpec { argv, settings, facts: self.facts.clone() }
     }
 
-    fn check(&self) -> CheckSpec {
-        let usual =
-            Check::new(Name::parse("it").unwrap(), Probe::Command(Command::Script(String::new())));
-        CheckSpec {
+    fn check(&self) -> Check {
+        Check {
             timeout: self.timeout,
-            probe: ProbeSpec::Plugin(self.probe()),
-            ..usual.to_spec()
+            probe: Probe::Plugin(self.probe()),
+            ..protocol::document::parse::check_of("name = 'it'\ncommand = 'true'")
         }
     }
 

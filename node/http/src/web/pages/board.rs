@@ -13,7 +13,7 @@ use node_api::views::{
     services::ServiceRow,
 };
 use protocol::{
-    document::spec::ProbeSpec,
+    document::Probe,
     explain::subject_of,
     history::{CheckHistory, Excerpt, Slot, Times},
     types::{time::Timestamp, verdict::Verdict},
@@ -123,11 +123,11 @@ fn histories_of<'a>(view: &View<'a>, service: &ServiceRow) -> Vec<&'a Excerpt> {
     let of_hosts = view.from_hosts.histories.keys().filter_map(|peer| {
         let is_about_it = |one: &Excerpt| {
             let details = view.agent.view().details(*peer, &one.name);
-            let probe = view.ledger.documents().check_spec(&one.name.base()).map(|it| &it.probe);
+            let probe = view.ledger.documents().check(&one.name.base()).map(|it| &it.probe);
             // A site names its web server, but has its own row. `work` only has a state while it fails.
-            let has_state = details.status.is_some() || matches!(probe, Some(ProbeSpec::Work(_)));
+            let has_state = details.status.is_some() || matches!(probe, Some(Probe::Work(_)));
             !service.is_site
-                && !matches!(probe, Some(ProbeSpec::Site(_)))
+                && !matches!(probe, Some(Probe::Site(_)))
                 && has_state
                 && details.service == service.name
         };

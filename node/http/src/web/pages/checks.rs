@@ -17,7 +17,7 @@ use crate::{
 use maud::{Markup, html};
 use node_api::views::check_history::{hosts_running, is_recorded, repairs, totals, verdict_of};
 use protocol::{
-    document::spec::CheckSpec,
+    document::Check,
     history::{Excerpt, Period, Times},
     types::{
         id::{Name, PeerId},
@@ -44,13 +44,13 @@ pub(super) fn percent(times: Times) -> String {
 }
 
 /// A check with `each` is only in use where it has found something.
-pub(super) fn is_used_on(view: &View<'_>, check: &CheckSpec, peer: PeerId) -> bool {
+pub(super) fn is_used_on(view: &View<'_>, check: &Check, peer: PeerId) -> bool {
     !check.is_unbound()
         || !is_recorded(check)
         || verdict_of(view.agent, peer, &check.name).is_some()
 }
 
-pub(super) fn is_used(view: &View<'_>, check: &CheckSpec) -> bool {
+pub(super) fn is_used(view: &View<'_>, check: &Check) -> bool {
     !is_recorded(check)
         || check.is_judged_by_leader()
         || view
@@ -75,7 +75,7 @@ pub(super) fn list(view: &View<'_>) -> Markup {
             ailing.entry(name.base()).or_default().insert(peer);
         }
     }
-    let mut all: Vec<&CheckSpec> = view.ledger.documents().check_specs().collect();
+    let mut all: Vec<&Check> = view.ledger.documents().checks().collect();
     let unused = view.hide_unused(&mut all, |check| is_used(view, check));
     let head = view.live(html! { h1 id="head" { (counted(all.len(), "check")) } });
     all.sort_by_key(|check| !ailing.contains_key(&check.name));
@@ -102,7 +102,7 @@ pub(super) fn list(view: &View<'_>) -> Markup {
 }
 
 pub(super) fn page(view: &View<'_>, name: &str) -> Result<Markup, ApiError> {
-    let check = Name::parse(name).ok().and_then(|name| view.ledger.documents().check_spec(&name));
+    let check = Name::parse(name).ok().and_then(|name| view.ledger.documents().check(&name));
     let check = check.ok_or_else(|| not_found("check", name))?;
     let (shown, window) = (from_hosts::shown_hosts(view.agent, check, &view.query), view.window());
     let is_own = |name: &Name| {
@@ -149,7 +149,7 @@ pub(super) fn page(view: &View<'_>, name: &str) -> Result<Markup, ApiError> {
     })
 }
 
-fn head(view: &View<'_>, check: &CheckSpec, shown: &ShownHosts) -> Markup {
+fn head(view: &View<'_>, check: &Check, shown: &ShownHosts) -> Markup {
     let verdicts = hosts_running(view.agent, check)
         .into_iter()
         .map(|(peer, _)| view.current_verdict(peer, verdict_of(view.agent, peer, &check.name)));
@@ -184,7 +184,7 @@ fn head(view: &View<'_>, check: &CheckSpec, shown: &ShownHosts) -> Markup {
     }
 }
 
-fn strips(view: &View<'_>, check: &CheckSpec, shown: &ShownHosts, window: Window) -> Markup {
+fn strips(view: &View<'_>, check: &Check, shown: &ShownHosts, window: Window) -> Markup {
     let skipped: usize = view.query.text("from").parse().unwrap_or(0);
     html! {
         div id="strips" {

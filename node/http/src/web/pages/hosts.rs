@@ -134,10 +134,10 @@ pub(super) fn page(view: &View<'_>, name: &str) -> Result<Markup, ApiError> {
     let documents = view.ledger.documents();
     let reported =
         view.agent.view().report(peer).into_iter().flat_map(|report| report.checks.keys());
-    let runnable = reported.filter(|name| documents.check_spec(name).is_some_and(is_recorded));
+    let runnable = reported.filter(|name| documents.check(name).is_some_and(is_recorded));
     let runnable: Vec<String> = runnable.map(ToString::to_string).collect();
     let runbooks = documents.runbooks().filter(|runbook| {
-        let check = runbook.on.check().and_then(|check| documents.check_spec(check));
+        let check = runbook.on.check().and_then(|check| documents.check(check));
         runbook.selector.fits(&member.labels)
             && check.is_none_or(|it| {
                 it.selector.fits(&member.labels) && checks::is_used_on(view, it, peer)

@@ -21,7 +21,7 @@ pub(super) fn list(view: &View<'_>) -> Markup {
     let documents = view.ledger.documents();
     let mut all: Vec<_> = documents.runbooks().collect();
     let unused = view.hide_unused(&mut all, |runbook| {
-        let check = runbook.on.check().and_then(|check| documents.check_spec(check));
+        let check = runbook.on.check().and_then(|check| documents.check(check));
         let has_hosts = view.ledger.roster().selected(&runbook.selector).next().is_some();
         tallies.contains_key(runbook.name.as_str())
             || (has_hosts && check.is_none_or(|check| super::checks::is_used(view, check)))

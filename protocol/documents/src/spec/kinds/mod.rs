@@ -45,11 +45,11 @@ macro_rules! kinds {
         /// What a check looks at.
         #[derive(Debug, Clone, PartialEq, Eq)]
         #[expect(clippy::large_enum_variant, reason = "each check stores only one")]
-        pub enum ProbeSpec {
+        pub enum Probe {
             $($variant($spec),)+
         }
 
-        impl ProbeSpec {
+        impl Probe {
             pub(crate) fn read(check: &mut Reader<'_, '_>) -> Option<Self> {
                 $(if check.has(stringify!($key)) {
                     check.needs_format($spec::SINCE, stringify!($key));
@@ -120,7 +120,7 @@ kinds! {
     Guard(guard::GuardSpec),
 }
 
-impl ProbeSpec {
+impl Probe {
     pub const fn guard(&self) -> Option<guard::Guard> {
         if let Self::Guard(spec) = self { Some(spec.guard) } else { None }
     }

@@ -22,13 +22,13 @@ const PLAIN: &str = "[[check]]\nname = 'web'\nprocess = 'nginx'\n";
 const WRITTEN: &str = "[[check]]\nname = 'web'\nprocess = 'nginx'\nfail_after = 2\n";
 
 fn fail_after(documents: &DocumentStore) -> Option<u32> {
-    documents.check_spec(&name("web")).expect("it exists").fail_after
+    documents.check(&name("web")).expect("it exists").fail_after
 }
 
 /// Applies a text, and returns whether that was a change.
 fn changes(mesh: &mut Mesh, text: &str) -> bool {
     mesh.documents(text).expect("it is valid");
-    assert!(reloaded(&mesh.ledger) == mesh.ledger, "a snapshot gives the same specs");
+    assert!(reloaded(&mesh.ledger) == mesh.ledger, "a snapshot gives the same documents");
     !mesh.ledger.documents().revisions().last().expect("it was applied").changes.is_empty()
 }
 
@@ -69,20 +69,18 @@ fn fail_after_that_is_added_or_removed_later_decides_about_a_crash() {
 
 #[test]
 fn open_incident_keeps_the_keys_that_its_step_had_when_it_was_opened() {
-    // The stored plan can't tell whether `settle` was written in formats 4 and 5, but the text can.
     let text = |settle: &str| {
         "[[check]]\nname = 'web'\ncommand = 'true'\n[[runbook]]\nname = 'mend'\n".to_owned()
             + &format!("on.check = 'web'\nstep = [{{ name = 'a', run = 'true'{settle} }}]")
     };
     let mut mesh = Mesh::of(2);
-    mesh.documents(&text(", settle = '0s'")).unwrap();
+    mesh.documents(&text(", settle = '2s'")).unwrap();
     let incident = mesh.open(2);
     for later in [None, Some(text(", settle = '9s'"))] {
         later.iter().for_each(|text| assert!(changes(&mut mesh, text)));
         let incident = mesh.incident(incident);
         let step = incident.step(0).unwrap();
-        assert_eq!(step.to_spec().settle, None);
-        assert_eq!(mesh.ledger.step_spec(incident, step).settle, Some(std::time::Duration::ZERO));
+        assert_eq!(step.settle, Some(std::time::Duration::from_secs(2)));
     }
 }
 

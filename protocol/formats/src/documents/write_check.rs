@@ -1,36 +1,24 @@
-//! Makes the stored form of a check from its spec.
+//! Makes the stored form of a check.
 //!
 //! Old log entries must give the same bytes as in their release. Keys after format 6 are left out.
 
-use crate::{
-    Check, Thresholds, TlsOptions,
-    check::Override,
-    network_probes::{UNIX, Viewpoints},
-    parse::reader::Reader,
-    spec::{
-        CheckSpec, HttpSpec, ListenerSpec, ProbeSpec, ProgramSpec, SiteSpec, TcpSpec, WorkSpec,
-        items::ITEMS_USUAL,
-    },
-    stored::probe::{
+use super::{
+    check::{Check, Override},
+    probe::{
         AggregateProbe, ContainerProbe, DiskOptions, DiskProbe, DnsProbe, FileOptions, FileProbe,
-        HttpProbe, IcmpProbe, ItemRules, JobProbe, LoadProbe, LogProbe, PluginProbe, Probe,
-        ProcessOptions, ProcessProbe, RequestOptions, SmartProbe, SocketProbe,
+        HttpProbe, IcmpProbe, ItemRules, JobProbe, JsonTest, LoadProbe, LogProbe, PluginProbe,
+        Probe, ProcessOptions, ProcessProbe, RequestOptions, SmartProbe, SocketProbe, Viewpoints,
     },
 };
-
-/// Format 6 stores the larger twin if one of its keys is written, even with the default value.
-pub(crate) fn written_check(spec: &CheckSpec, check: &mut Reader<'_, '_>) -> Check {
-    let keys = ["headers", "answer_contains", "follow_redirects", "response_time", "tls"];
-    let has_ranges = check.value("status").is_some_and(|value| !value.is_integer());
-    let is_large = !check.written(&keys).is_empty()
-        || has_ranges
-        || check.table("process").is_some_and(|it| it.has("host_only") || it.has("children"));
-    let mut stored = stored_check(spec.clone(), is_large);
-    if has_ranges {
-        keep_ranges(&mut stored.probe);
-    }
-    stored
-}
+use protocol_documents::{
+    self as today, Thresholds, TlsOptions,
+    network_probes::UNIX,
+    parse::part::Spelling,
+    spec::{
+        HttpSpec, JsonSpec, ListenerSpec, Number, ProgramSpec, SiteSpec, TcpSpec, WorkSpec,
+        items::ITEMS_USUAL,
+    },
+};
 
 /// A list with a single status is stored as a range.
 fn keep_ranges(probe: &mut Probe) {
@@ -43,15 +31,10 @@ fn keep_ranges(probe: &mut Probe) {
     }
 }
 
-impl CheckSpec {
-    pub fn to_stored(&self) -> Check {
-        stored_check(self.clone(), false)
-    }
-}
-
-fn stored_check(it: CheckSpec, is_large: bool) -> Check {
+/// Format 6 stores the larger twin if one of its keys is written, even with the default value.
+pub(super) fn stored_check(it: today::Check, spelling: &Spelling) -> Check {
     let fail_after = it.runs_to_fail();
-    let mut probe = stored_probe(it.probe, is_large);
+    let mut probe = stored_probe(it.probe, spelling.has_options);
     if !it.except.is_empty() || it.max_items.is_some() {
         let rules = ItemRules { except: it.except, max: it.max_items.unwrap_or(ITEMS_USUAL) };
         probe = Probe::Each(Box::new(probe), rules);
@@ -62,10 +45,18 @@ fn stored_check(it: CheckSpec, is_large: bool) -> Check {
             Viewpoints { hosts: from.hosts, agree: from.agree, host: from.host },
         );
     }
+    if spelling.has_status_list {
+        keep_ranges(&mut probe);
+    }
+    let plain = Spelling::default();
     let overrides = it
         .overrides
         .into_iter()
-        .map(|one| Override { selector: one.selector, check: stored_check(one.check, false) });
+        .zip(spelling.overrides.iter().chain(std::iter::repeat(&plain)))
+        .map(|(one, spelling)| Override {
+            selector: one.selector,
+            check: stored_check(one.check, spelling),
+        });
     Check {
         probe,
         fail_after,
@@ -87,23 +78,23 @@ fn stored_check(it: CheckSpec, is_large: bool) -> Check {
     }
 }
 
-fn stored_probe(spec: ProbeSpec, is_large: bool) -> Probe {
+fn stored_probe(spec: today::Probe, is_large: bool) -> Probe {
     match spec {
-        ProbeSpec::Command(it) => match it.exit_codes {
+        today::Probe::Command(it) => match it.exit_codes {
             Some(codes) => Probe::CommandWith(it.command, codes),
             None => Probe::Command(it.command),
         },
         // These kinds came after format 6. A harmless probe is stored in their place.
-        ProbeSpec::Listener(ListenerSpec { name, .. })
-        | ProbeSpec::Site(SiteSpec { name, .. })
-        | ProbeSpec::Program(ProgramSpec { name, .. })
-        | ProbeSpec::Work(WorkSpec { name, .. }) => Probe::UnitWith { name, only_failed: true },
-        ProbeSpec::Guard(it) => {
+        today::Probe::Listener(ListenerSpec { name, .. })
+        | today::Probe::Site(SiteSpec { name, .. })
+        | today::Probe::Program(ProgramSpec { name, .. })
+        | today::Probe::Work(WorkSpec { name, .. }) => Probe::UnitWith { name, only_failed: true },
+        today::Probe::Guard(it) => {
             Probe::UnitWith { name: it.guard.as_str().to_owned(), only_failed: true }
         }
-        ProbeSpec::Http(it) => http(it, is_large),
-        ProbeSpec::Tcp(it) => tcp(it, is_large),
-        ProbeSpec::Process(it) => {
+        today::Probe::Http(it) => http(it, is_large),
+        today::Probe::Tcp(it) => tcp(it, is_large),
+        today::Probe::Process(it) => {
             let probe = ProcessProbe {
                 name: it.name,
                 pattern: it.pattern,
@@ -124,11 +115,11 @@ fn stored_probe(spec: ProbeSpec, is_large: bool) -> Probe {
                 Probe::Process(probe)
             }
         }
-        ProbeSpec::Unit(it) if it.only_failed => {
+        today::Probe::Unit(it) if it.only_failed => {
             Probe::UnitWith { name: it.name, only_failed: true }
         }
-        ProbeSpec::Unit(it) => Probe::Unit(it.name),
-        ProbeSpec::Disk(it) => {
+        today::Probe::Unit(it) => Probe::Unit(it.name),
+        today::Probe::Disk(it) => {
             let probe = DiskProbe { path: it.path, used: it.used, inodes: it.inodes };
             match (it.mounted, it.writable) {
                 (false, false) => Probe::Disk(probe),
@@ -138,11 +129,11 @@ fn stored_probe(spec: ProbeSpec, is_large: bool) -> Probe {
                 }
             }
         }
-        ProbeSpec::Load(it) => {
+        today::Probe::Load(it) => {
             let probe = LoadProbe { per_cpu_hundredths: it.hundredths, minutes: it.minutes };
             if it.per_cpu { Probe::Load(probe) } else { Probe::TotalLoad(probe) }
         }
-        ProbeSpec::File(it) => {
+        today::Probe::File(it) => {
             let probe = FileProbe { path: it.path, max_age: it.max_age, min_bytes: it.min_bytes };
             let options = FileOptions {
                 max_bytes: it.max_size.map(|size| size.0),
@@ -159,20 +150,20 @@ fn stored_probe(spec: ProbeSpec, is_large: bool) -> Probe {
                 Probe::FileWith(probe, Box::new(options))
             }
         }
-        ProbeSpec::Log(it) => Probe::Log(Box::new(LogProbe {
+        today::Probe::Log(it) => Probe::Log(Box::new(LogProbe {
             source: it.source,
             matches: it.matches,
             ignore: it.ignore,
             count: it.count,
             within: it.within,
         })),
-        ProbeSpec::Memory(it) => Probe::Memory(it.percent),
-        ProbeSpec::Swap(it) => Probe::Swap(it.average),
-        ProbeSpec::Cpu(it) => Probe::Cpu(it.average, it.of),
-        ProbeSpec::Link(it) => Probe::Link(it.link),
-        ProbeSpec::Mesh(it) => Probe::Mesh(it.part),
-        ProbeSpec::Alert(it) => Probe::Alert(it.filter),
-        ProbeSpec::Dns(it) => Probe::Dns(DnsProbe {
+        today::Probe::Memory(it) => Probe::Memory(it.percent),
+        today::Probe::Swap(it) => Probe::Swap(it.average),
+        today::Probe::Cpu(it) => Probe::Cpu(it.average, it.of),
+        today::Probe::Link(it) => Probe::Link(it.link),
+        today::Probe::Mesh(it) => Probe::Mesh(it.part),
+        today::Probe::Alert(it) => Probe::Alert(it.filter),
+        today::Probe::Dns(it) => Probe::Dns(DnsProbe {
             name: it.name,
             record_type: it.record_type,
             server: it.server,
@@ -181,29 +172,29 @@ fn stored_probe(spec: ProbeSpec, is_large: bool) -> Probe {
             accepts_any_reply: it.any_reply,
             response_millis: it.response_millis,
         }),
-        ProbeSpec::Icmp(it) => Probe::Icmp(IcmpProbe {
+        today::Probe::Icmp(it) => Probe::Icmp(IcmpProbe {
             host: it.host,
             count: it.count,
             loss_percent: it.loss_percent,
             rtt_millis: it.rtt_millis,
         }),
-        ProbeSpec::Container(it) => {
+        today::Probe::Container(it) => {
             Probe::Container(ContainerProbe { name: it.name, socket: it.socket })
         }
-        ProbeSpec::Smart(it) => Probe::Smart(SmartProbe {
+        today::Probe::Smart(it) => Probe::Smart(SmartProbe {
             device: it.device,
             device_type: it.device_type,
             defects: it.defects,
             wear_percent: it.wear_percent,
             temperature_celsius: it.temperature_celsius,
         }),
-        ProbeSpec::Plugin(it) => {
+        today::Probe::Plugin(it) => {
             Probe::Plugin(PluginProbe { argv: it.argv, settings: it.settings, facts: it.facts })
         }
-        ProbeSpec::Aggregate(it) => {
+        today::Probe::Aggregate(it) => {
             Probe::Aggregate(AggregateProbe { check: it.check, quorum: it.quorum })
         }
-        ProbeSpec::Job(it) => Probe::Job(JobProbe {
+        today::Probe::Job(it) => Probe::Job(JobProbe {
             jobs: it.jobs,
             failing_for: it.failing_for,
             forget_after: it.forget_after,
@@ -231,7 +222,7 @@ fn http(it: HttpSpec, is_large: bool) -> Probe {
         body: it.request_body,
         login: it.login,
         follows_redirects: it.follow_redirects,
-        json: it.json.map(|json| json.to_stored()),
+        json: it.json.map(json),
         identity: it.connection.identity,
         response_millis: it.connection.response_millis,
     };
@@ -262,4 +253,10 @@ fn tcp(it: TcpSpec, is_large: bool) -> Probe {
         tls_expires_within: it.connection.tls_expires_within,
         response_millis: it.connection.response_millis,
     }))
+}
+
+/// The stored form has only whole limits that are not negative.
+fn json(JsonSpec { at, is, min, max }: JsonSpec) -> JsonTest {
+    let whole = |limit: Option<Number>| limit?.0.to_string().parse().ok();
+    JsonTest { at, is, min: whole(min), max: whole(max) }
 }
