@@ -4,8 +4,8 @@
 //! leader has all reports already. Like gossip, a table holds observations, and authorizes nothing.
 
 use crate::ledger::Ledger;
-use crate::types::{health_report::SignedReport, id::PeerId};
 use crate::{agent::context::AgentContext, ledger::topology::site, types::rendezvous_hash};
+use crate::{formats::report::SignedReport, types::id::PeerId};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 

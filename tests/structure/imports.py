@@ -1,7 +1,6 @@
-"""Enforces imports.toml: the dependencies of each crate, and the names that only old code may use."""
+"""Enforces imports.toml: the dependencies of each crate."""
 
 import json
-import re
 import subprocess
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -13,8 +12,6 @@ Table = dict[str, Any]
 TABLE = "tests/structure/imports.toml"
 # It names each library, but has no code.
 SHARED_FEATURES = "tests/shared-features"
-TEST_MODULE = re.compile(r"(?ms)^( *)#\[cfg\(test\)\]\s*(#\[[^\]]*\]\s*)*(pub\S* )?mod \w+ \{(\}|.*?^\1\})")
-RE_EXPORT = re.compile(r"\bpub use [\w:]*\bstored::[^;]*;")
 
 
 @dataclass(frozen=True)
@@ -82,21 +79,3 @@ def stale_entries(table: Table, graph: Graph) -> Iterator[str]:
     for library in table["protocol"]["libraries"]:
         if not any(library in names for crate, names in used.items() if top(crate) == "protocol"):
             yield f"no crate in protocol/ imports {library}"
-
-
-def name_problems(table: Table, texts: dict[Path, str]) -> Iterator[str]:
-    """`texts` has the code of each file, by its path in the repository."""
-    patterns = {name: re.compile(rf"\b(?:{name})\b") for name in table["stored"]["names"]}
-    for name, pattern in patterns.items():
-        if not any(map(pattern.search, texts.values())):
-            yield f"{TABLE}: no code has the name {name}; remove it"
-    for path, text in sorted(texts.items()):
-        is_test = any(part == "tests" or part.endswith("_tests") for part in path.with_suffix("").parts)
-        is_allowed = "stored" in path.parts or str(path) in table["stored"]["files"]
-        if is_test or is_allowed or path.is_relative_to("node/migration"):
-            continue
-        for allowed in (TEST_MODULE, RE_EXPORT):
-            text = allowed.sub(lambda found: "\n" * found[0].count("\n"), text)
-        for found in (found for pattern in patterns.values() for found in pattern.finditer(text)):
-            line = text.count("\n", 0, found.start()) + 1
-            yield f"{path}:{line}: only code in a folder stored/ may name {found[0]}; convert it there"

@@ -208,7 +208,7 @@ mod tests {
             (Refusal::IncidentOver { incident }, 5),
             (Refusal::NotFounded, 6),
             (Refusal::StaleTerm { decided: 1, appended: 2 }, 6),
-            (Refusal::InvalidDocuments { problem: String::new() }, 1),
+            (Refusal::InvalidDocuments { problem: String::new().into() }, 1),
         ] {
             assert_eq!(Exit::from(&refusal).code(), code, "{refusal}");
         }

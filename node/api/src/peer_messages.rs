@@ -24,6 +24,7 @@ use protocol::{
     },
     audit::{checkpoint::Checkpoint, rejections::Rejection},
     document::signatures::Endorsed,
+    formats::report::SignedReport,
     history::{Excerpt, Period},
     ledger::{changes::Change, outcome::Outcome},
     record::{
@@ -35,7 +36,6 @@ use protocol::{
         escaped,
         format::Format,
         hash_chain::Link,
-        health_report::SignedReport,
         id::{IncidentId, Name, PeerId},
         peer_info::PeerInfo,
         refusal::Refusal,

@@ -20,12 +20,9 @@ use protocol::record::{Entry, Record};
 use protocol::{
     agent::{Input, Output, RetryAfter, voters::MemberChange},
     document::{CheckIn, CheckInMethod},
+    formats::report::SignedReport,
     record::attempt_report::AttemptReport,
-    types::{
-        health_report::{Report, SignedReport},
-        id::IncidentId,
-        outcome::Outcome,
-    },
+    types::{health_report::Report, id::IncidentId, outcome::Outcome},
 };
 use std::{sync::Arc, time::Duration};
 
@@ -180,8 +177,8 @@ fn members(change: MemberChange) -> consensus::MemberChange {
 
 /// Signs a report, publishes it through gossip and sends it to the leader or over the uplink.
 async fn publish(daemon: &Daemon, report: Report) {
-    let signature = daemon.key.sign(&report.signed_bytes()).to_vec();
-    let signed = SignedReport { report, signature };
+    let format = daemon.agent().ledger().format();
+    let signed = SignedReport::new(report, format, |bytes| daemon.key.sign(bytes));
     daemon.cluster.health.uplink.report.send_replace(Some(signed.clone()));
     daemon.cluster.gossip.publish(&signed).await;
     daemon.cluster.gossip.pace.lock().spread_news(daemon.now().mono);

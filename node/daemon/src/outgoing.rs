@@ -8,9 +8,10 @@ use node_host::{
 use protocol::{
     agent::Input,
     document::redaction::Redaction,
+    formats::attempts,
     ledger::{incident::Incident, record_limits::OUTPUT_BYTES_MAX},
-    record::attempt_report::{AttemptReport, DECLINED},
-    types::id::IncidentId,
+    record::attempt_report::AttemptReport,
+    types::{id::IncidentId, outcome::Outcome},
 };
 use std::collections::BTreeSet;
 
@@ -65,10 +66,10 @@ pub(crate) fn finished(
     attempt: u32,
     report: AttemptReport,
 ) -> Input {
-    // The ledger reads this mark, so no pattern may remove it.
-    let mark = if report.output.starts_with(DECLINED) { DECLINED } else { "" };
-    let rest = of_step(daemon, incident, &report.output[mark.len()..]);
-    let output = mark.to_owned() + &cut(&rest, OUTPUT_BYTES_MAX - mark.len());
+    // No pattern may remove the marks that a script has printed.
+    let report = attempts::read(report);
+    let spare = if report.outcome == Outcome::Declined { attempts::MARKS_BYTES } else { 0 };
+    let output = cut(&of_step(daemon, incident, &report.output), OUTPUT_BYTES_MAX - spare);
     Input::Finished { incident, attempt, report: AttemptReport { output, ..report } }
 }
 

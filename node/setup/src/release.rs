@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 /// Shows the release of a binary to `strings`. The tests change it in a copy of the binary, to get
 /// another release without another build.
-static STAMP: &str = concat!("hearten-release format=9 version=", env!("CARGO_PKG_VERSION"), "\n");
+static STAMP: &str = concat!("hearten-release format=10 version=", env!("CARGO_PKG_VERSION"), "\n");
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Release {

@@ -75,7 +75,7 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
     let applies = apply || change.propose || change.dry_run;
     // A missing key should not show only after the wait.
     let operator = if applies { documents::author(session, &change)? } else { None };
-    let FullMeshView { mesh: MeshView { revision, .. }, format, .. } =
+    let FullMeshView { mesh: MeshView { revision, format, .. }, .. } =
         session.ask_for(Query::Mesh)?;
     if applies {
         super::upgrade::require_upgraded(format)?;

@@ -30,8 +30,9 @@ use protocol::{
         problem::Problem,
         signatures::Terms,
         source_text::removal,
-        validate::{impossible_steps, read_bundle},
+        validate::{impossible_steps, parse_bundle, read_bundle},
     },
+    formats::documents::check_size,
     old_variables::OldVariableUse,
     record::proposal::Proposal,
     types::{
@@ -308,7 +309,8 @@ pub(super) fn validate(session: &Session, files: &[PathBuf]) -> Result<(), Failu
                 "{why} the files are only checked against each other, not against the mesh"
             ));
             let bundle = Bundle::new([0; 32], 1, sources);
-            match read_bundle(&bundle, &BTreeMap::new()) {
+            let sized = parse_bundle(&bundle).and_then(|parsed| check_size(&bundle, &parsed));
+            match sized.and_then(|()| read_bundle(&bundle, &BTreeMap::new())) {
                 Ok(_) => (Vec::new(), 0),
                 Err(problems) => (problems.list().to_vec(), problems.more()),
             }

@@ -17,10 +17,7 @@ use node_api::{
         holds::HoldRow,
     },
 };
-use protocol::{
-    ledger::package_holds::rules::extension_selector, record::operator_command::Action,
-    types::id::Name,
-};
+use protocol::{formats::orders::hold_named, record::operator_command::Action};
 use std::{collections::BTreeMap, path::Path, time::Duration};
 
 pub(super) fn of_this_host(data: &Path) -> Result<Vec<HoldRow>, Failure> {
@@ -38,13 +35,15 @@ pub(super) fn list(session: &Session, is_here: bool, shown: Shown) -> Result<(),
     format::show(shown, &answer, || table::of(rows.iter().map(row), "no package is held"))
 }
 
-/// The holds of this package, by their names. Each has the versions that were held with it.
-fn holds_of(rows: &[HoldRow], package: &str) -> Result<BTreeMap<Name, Vec<HoldRow>>, Failure> {
+/// The holds of this package, by their numbers. Each has the versions that were held with it.
+fn holds_of(rows: &[HoldRow], package: &str) -> Result<BTreeMap<u64, Vec<HoldRow>>, Failure> {
     let mut all = BTreeMap::new();
     for hold in rows.iter().filter(|it| it.package == package) {
-        let name =
-            Name::parse(&hold.name).map_err(|why| Failure::new(Exit::Failed, why.to_string()))?;
-        all.insert(name, rows.iter().filter(|it| it.name == hold.name).cloned().collect());
+        let unknown = || Failure::new(Exit::Failed, format!("{} is no hold", hold.name));
+        all.insert(
+            hold_named(&hold.name).ok_or_else(unknown)?,
+            rows.iter().filter(|it| it.name == hold.name).cloned().collect(),
+        );
     }
     let none = || {
         Failure::not_found(format!("no version of \"{package}\" is held: see `hearten hold list`"))
@@ -55,8 +54,8 @@ fn holds_of(rows: &[HoldRow], package: &str) -> Result<BTreeMap<Name, Vec<HoldRo
 pub(super) fn lift(session: &Session, package: &str, key: KeyOption) -> Result<(), Failure> {
     let holds = holds_of(&session.ask_for::<FullStatus>(Query::Status)?.holds, package)?;
     let operator = session.operator(key)?;
-    for (name, rows) in holds {
-        session.order(&operator, Action::EndMaintenance { name })?;
+    for (hold, rows) in holds {
+        session.order(&operator, Action::LiftHold { hold })?;
         for HoldRow { package, version, .. } in rows {
             format::message(&format!("all hosts may install {package} {version} again"));
         }
@@ -73,13 +72,10 @@ pub(super) fn extend(
     let status = session.ask_for::<FullStatus>(Query::Status)?;
     let (holds, operator) = (holds_of(&status.holds, package)?, session.operator(key)?);
     super::upgrade::require_upgraded(status.mesh.format)?;
-    for (name, rows) in holds {
+    for (hold, rows) in holds {
         let until = rows.iter().map(|it| it.until).fold(operator.mesh.now, Ord::max).plus(lasts);
-        let (selector, reason) = (extension_selector(), format!("extend the hold of {package}"));
-        session.order(
-            &operator,
-            Action::StartMaintenance { name, peers: Vec::new(), selector, until, reason },
-        )?;
+        let reason = format!("extend the hold of {package}");
+        session.order(&operator, Action::ExtendHold { hold, until, reason })?;
         for HoldRow { package, version, .. } in rows {
             format::message(&format!("no host tries {package} {version} before {until}"));
         }

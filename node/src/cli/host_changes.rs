@@ -94,25 +94,31 @@ pub(super) fn with_labels(
     host: &PeerRow,
     labels: &[LabelChange],
 ) -> Result<Source, Failure> {
-    with_edit(session, &host.name, |table| {
-        let own = table.entry("labels").or_insert(value(InlineTable::new()));
-        for LabelChange { key, value: new } in labels {
-            let Some(own) = own.as_table_like_mut() else { break };
-            match new {
-                Some(new) => drop(own.insert(key, value(new))),
-                None if own.remove(key).is_none() && host.labels.contains_key(key) => {
-                    let message = format!(
-                        "{} reports the label \"{key}\" itself: remove it from its hearten.toml, or set another value",
-                        host.name
-                    );
-                    return Err(Failure::new(Exit::Conflict, message));
-                }
-                None => {}
+    with_edit(session, &host.name, |table| change_labels(table, host, labels))
+}
+
+pub(super) fn change_labels(
+    table: &mut Table,
+    host: &PeerRow,
+    labels: &[LabelChange],
+) -> Result<(), Failure> {
+    let own = table.entry("labels").or_insert(value(InlineTable::new()));
+    for LabelChange { key, value: new } in labels {
+        let Some(own) = own.as_table_like_mut() else { break };
+        match new {
+            Some(new) => drop(own.insert(key, value(new))),
+            None if own.remove(key).is_none() && host.labels.contains_key(key) => {
+                let message = format!(
+                    "{} reports the label \"{key}\" itself: remove it from its hearten.toml, or set another value",
+                    host.name
+                );
+                return Err(Failure::new(Exit::Conflict, message));
             }
+            None => {}
         }
-        own.as_inline_table_mut().into_iter().for_each(InlineTable::fmt);
-        Ok(())
-    })
+    }
+    own.as_inline_table_mut().into_iter().for_each(InlineTable::fmt);
+    Ok(())
 }
 
 /// Each part is skipped if it is done, so the same command finishes an interrupted renaming.

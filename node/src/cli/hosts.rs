@@ -23,7 +23,7 @@ fn row(host: &PeerRow) -> Vec<Cell> {
 pub(super) fn host(host: &PeerView) -> String {
     let row = &host.row;
     let facts = [
-        cells!(row: name, id, state, since, role, health, zone, address, labels, version),
+        cells!(row: name, id, state, since, role, health, zone, address, labels, ignored, version),
         cells!(host: joined_at, generation, raft_id, open_incidents),
         Cell::all(&host.facts),
     ];

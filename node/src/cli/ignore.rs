@@ -7,14 +7,15 @@ use super::{
 };
 use node_api::{
     Exit, Failure, Query,
-    views::{PeerView, full_status::FullStatus, service_names::is_name_of},
+    views::{PeerRow, PeerView, full_status::FullStatus, service_names::is_name_of},
 };
 use protocol::{
-    document::problem::did_you_mean,
-    ledger::ignored::{IGNORED_LABEL, ignored_in},
-    types::id::{LABEL_BYTES_MAX, Labels},
+    document::{bundle::Source, problem::did_you_mean},
+    formats::ignored,
+    types::{format::Format, id::LABEL_BYTES_MAX},
 };
 use std::collections::BTreeSet;
+use toml_edit::{Item, value};
 
 pub(super) fn run(session: &Session, options: IgnoreOptions) -> Result<(), Failure> {
     let IgnoreOptions { name, host, undo, change } = options;
@@ -37,7 +38,7 @@ pub(super) fn run(session: &Session, options: IgnoreOptions) -> Result<(), Failu
         .iter()
         .map(|it| it.name.as_str())
         .flat_map(|it| [it, it.split_once(':').map_or(it, |(_, item)| item)]);
-    let mut known = BTreeSet::from_iter(ignored_in(&host.labels).map(|(_, it)| it.as_str()));
+    let mut known = host.ignored_names();
     if !undo {
         // A row names only a few of its hosts.
         let may_run_here = status.services().iter().filter(|it| {
@@ -63,14 +64,7 @@ pub(super) fn run(session: &Session, options: IgnoreOptions) -> Result<(), Failu
         let verb = if undo { "ignore" } else { "watch" };
         return Err(Failure::not_found(format!("{} doesn't {verb} \"{name}\"; {hint}", host.name)));
     }
-    if meant.iter().any(|it| it.len() > LABEL_BYTES_MAX) {
-        let message = format!(
-            "that name has more than {LABEL_BYTES_MAX} bytes: add it to `except` of its checks instead"
-        );
-        return Err(Failure::new(Exit::Usage, message));
-    }
-    let source =
-        host_changes::with_labels(session, &host, &labels_for(&host.labels, &meant, undo))?;
+    let source = edited(session, &host, (&meant, undo), Format(status.mesh.format))?;
     let is_final = operator.is_some() && !change.propose;
     documents::apply_sources(session, operator, vec![source], Vec::new(), change)?;
     if is_final && !undo {
@@ -93,16 +87,48 @@ fn key_is_elsewhere(name: &str, host: &str, undo: bool, propose: bool) -> Failur
     Failure::new(Exit::NotAllowed, message)
 }
 
-fn labels_for(labels: &Labels, names: &BTreeSet<&str>, undo: bool) -> Vec<LabelChange> {
-    if undo {
-        let ended = ignored_in(labels).filter(|(_, name)| names.contains(name.as_str()));
-        return ended.map(|(key, _)| LabelChange { key: key.clone(), value: None }).collect();
+/// The document of the host, with these names or without them.
+fn edited(
+    session: &Session,
+    host: &PeerRow,
+    (names, undo): (&BTreeSet<&str>, bool),
+    format: Format,
+) -> Result<Source, Failure> {
+    let new = Vec::from_iter(
+        names.iter().copied().filter(|it| !undo && !host.ignored_names().contains(it)),
+    );
+    let ended =
+        ignored::in_labels(&host.labels).filter(|(_, name)| undo && names.contains(name.as_str()));
+    let mut labels =
+        Vec::from_iter(ended.map(|(key, _)| LabelChange { key: key.clone(), value: None }));
+    if let Some(free) = ignored::free_labels(&host.labels, format) {
+        if new.iter().any(|it| it.len() > LABEL_BYTES_MAX) {
+            let message =
+                format!("that name has more than {LABEL_BYTES_MAX} bytes: upgrade all hosts first");
+            return Err(Failure::new(Exit::Usage, message));
+        }
+        labels.extend(
+            new.iter()
+                .zip(free)
+                .map(|(name, key)| LabelChange { key, value: Some((*name).to_owned()) }),
+        );
+        return host_changes::with_labels(session, host, &labels);
     }
-    let new = names.iter().filter(|name| ignored_in(labels).all(|(_, known)| known != *name));
-    let free = (1..)
-        .map(|number| format!("{IGNORED_LABEL}{number}"))
-        .filter(|key| !labels.contains_key(key));
-    new.zip(free).map(|(name, key)| LabelChange { key, value: Some((*name).to_owned()) }).collect()
+    host_changes::with_edit(session, &host.name, |table| {
+        if !labels.is_empty() {
+            host_changes::change_labels(table, host, &labels)?;
+        }
+        let mut all = table.get("ignore").and_then(Item::as_array).cloned().unwrap_or_default();
+        all.retain(|it| !undo || it.as_str().is_none_or(|it| !names.contains(it)));
+        all.extend(new);
+        all.fmt();
+        if all.is_empty() {
+            table.remove("ignore")
+        } else {
+            table.insert("ignore", value(all))
+        };
+        Ok(())
+    })
 }
 
 #[cfg(test)]

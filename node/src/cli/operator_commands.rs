@@ -17,7 +17,7 @@ use node_api::{
 use node_net::identity::Token;
 use protocol::{
     record::{
-        operator_command::{Action, with_change},
+        operator_command::{Action, Approval},
         token::{TokenGrant, TokenId},
     },
     types::{
@@ -170,7 +170,11 @@ pub(super) fn close(
 
 /// The step that an incident waits for in words, and an approval that is valid only for it. A leader
 /// could otherwise delay the approval until a later step asks.
-pub(super) fn approval(row: &IncidentRow, reason: String) -> Result<(String, Action), Failure> {
+pub(super) fn approval(
+    row: &IncidentRow,
+    reason: String,
+    change: Option<String>,
+) -> Result<(String, Action), Failure> {
     let incident = row.id;
     let request =
         row.next.as_ref().and_then(|next| Some((next, next.approve_until?, row.runbook.clone()?)));
@@ -184,18 +188,17 @@ pub(super) fn approval(row: &IncidentRow, reason: String) -> Result<(String, Act
     let (host, step) = (row.host.clone(), next.index);
     Ok((
         format!("\"{name}\" for {target}"),
-        Action::ApproveRequest { incident, runbook, host, step, until, reason },
+        Action::ApproveStep(Approval { incident, runbook, host, step, until, reason, change }),
     ))
 }
 
-/// Adds the change to the reason of an approval. An undo is only approved for the difference that the person has seen.
+/// The change of an approval. An undo is only approved for the difference that the person has seen.
 /// Also returns the hosts, if it is the change that several share.
 fn naming_change(
     session: &Session,
     row: &IncidentRow,
     given: Option<String>,
-    reason: String,
-) -> Result<(String, Vec<String>), Failure> {
+) -> Result<(Option<String>, Vec<String>), Failure> {
     let (id, asked) = (row.id, row.next.as_ref().filter(|next| next.approve_until.is_some()));
     let refused =
         |why: String| Err(Failure::new(Exit::Conflict, format!("nothing was approved: {why}")));
@@ -203,18 +206,16 @@ fn naming_change(
         let other = format!(
             "{id} does not ask for an undo, or has its answer already; see `hearten incident explain {id}`, or `hearten incident list` for other hosts"
         );
-        return if given.is_some() { refused(other) } else { Ok((reason, Vec::new())) };
+        return if given.is_some() { refused(other) } else { Ok((None, Vec::new())) };
     }
     let ExplanationView { cause, .. } = session.ask_for(Query::Explain { id })?;
     if let Some(shared) = cause.as_ref().and_then(|it| it.shared.clone())
         && Some(&shared.change) == given.as_ref()
     {
-        return Ok((with_change(&shared.change, &reason), shared.hosts_so_far));
+        return Ok((given, shared.hosts_so_far));
     }
     match (cause.as_ref().and_then(|cause| Some((cause, cause.change.as_ref()?))), given) {
-        (Some((_, current)), Some(given)) if *current == given => {
-            Ok((with_change(&given, &reason), Vec::new()))
-        }
+        (Some((_, current)), Some(given)) if *current == given => Ok((Some(given), Vec::new())),
         (Some((cause, _)), given) => {
             let why = if given.is_some() {
                 "that is not the present difference"
@@ -257,8 +258,8 @@ pub(super) fn approve(session: &Session, options: ApprovalOptions) -> Result<(),
             row = session.ask_for(Query::Incident { id })?;
         }
     }
-    let (reason, hosts) = naming_change(session, &row, given, reason.unwrap_or_default())?;
-    let (step, action) = approval(&row, reason)?;
+    let (change, hosts) = naming_change(session, &row, given)?;
+    let (step, action) = approval(&row, reason.unwrap_or_default(), change)?;
     if let Some(other) =
         expected.filter(|name| row.next.as_ref().is_none_or(|next| next.step != *name))
     {

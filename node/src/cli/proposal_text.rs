@@ -11,8 +11,11 @@ use node_api::{
 };
 use protocol::{
     document::{bundle::Bundle, parse::parse, source_text::written},
+    formats::orders,
     record::{
-        operator_command::Action, proposal::Proposal, token::TokenGrant,
+        operator_command::{Action, Approval},
+        proposal::Proposal,
+        token::TokenGrant,
         trust_document::TrustDocument,
     },
     types::{document_key::DocumentKey, id::PeerId, operators::Operator, time::format_span},
@@ -111,11 +114,22 @@ fn action(action: &Action, host: impl Fn(&PeerId) -> String) -> String {
         Action::Unfreeze => "allow repairs again, and release the storm brake".to_owned(),
         Action::Close { incident, reason } => format!("close {incident}: {reason}"),
         Action::Approve { incident } => format!("approve any step of {incident}"),
-        Action::ApproveRequest { incident, runbook, host, step, reason, .. } => format!(
-            "approve step {} of runbook {runbook} for {host}{}{reason}; see `hearten incident explain {incident}`",
-            step.saturating_add(1),
-            if reason.is_empty() { "" } else { ": " }
-        ),
+        Action::ApproveRequest { .. } | Action::ApproveStep(_) => {
+            let approval = orders::approval(action).unwrap_or_else(|| unreachable!("it is one"));
+            let (note, Approval { incident, runbook, host, step, .. }) =
+                (approval.note(), approval);
+            format!(
+                "approve step {} of runbook {runbook} for {host}{}{note}; see `hearten incident explain {incident}`",
+                step.saturating_add(1),
+                if note.is_empty() { "" } else { ": " }
+            )
+        }
+        Action::ExtendHold { hold, until, reason } => {
+            format!("extend {} until {until}: {reason}", orders::name_of_hold(*hold))
+        }
+        Action::LiftHold { hold } => {
+            format!("lift {}: see `hearten hold list`", orders::name_of_hold(*hold))
+        }
         Action::Deny { incident, reason } => format!("deny the step of {incident}: {reason}"),
         Action::Acknowledge { incident } => format!("acknowledge {incident}"),
         Action::StartMaintenance { name, peers, selector, until, reason } => {

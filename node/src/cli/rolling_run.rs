@@ -441,6 +441,7 @@ mod tests {
             .map(|(id, (name, role))| PeerRow {
                 name: name.to_owned(),
                 id: PeerId::from_random(id),
+                ignored: Vec::new(),
                 state: PeerState::Up,
                 role,
                 zone: String::new(),

@@ -8,12 +8,13 @@ use super::{
 use node_api::{Exit, Failure, Query, Request};
 use protocol::{
     document::signatures::{Endorsed, SignedRevision},
+    formats::orders,
     record::{
         operator_command::{Action, Order, SignedOrder},
         proposal::Proposal,
         trust_document::{SignedTrust, TrustDocument},
     },
-    types::refusal::Refusal,
+    types::{format::Format, refusal::Refusal},
 };
 use serde_json::Value;
 use std::time::Duration;
@@ -64,6 +65,7 @@ impl Session {
         let is_alone = operator.trust().thresholds.of(action.risk()) == 1;
         let expires =
             operator.now().plus(if is_alone { ORDER_HOLDS } else { PROPOSED_ORDER_HOLDS });
+        let action = orders::written_for(action, Format(operator.mesh.format));
         let order = Order { mesh: operator.mesh_id, nonce: rand::random(), expires, action };
         let signature = operator.key.sign(&order.signed_bytes())?;
         self.submit(

@@ -9,7 +9,8 @@ use node_api::peer_messages::{PeerRequest, PeerResponse};
 use parking_lot::Mutex;
 use protocol::{
     agent::{Input, TICK},
-    types::{health_report::SignedReport, id::PeerId},
+    formats::report::SignedReport,
+    types::id::PeerId,
     uplink::{Cursor, HealthTable, suspect_after},
 };
 use std::{sync::Arc, time::Duration};

@@ -13,9 +13,10 @@ use node_net::{Net, StreamKind};
 use parking_lot::Mutex;
 use protocol::{
     codec,
+    formats::report::SignedReport,
     ledger::slice::Slice,
     record::Record,
-    types::{health_report::SignedReport, id::PeerId},
+    types::id::PeerId,
     uplink::{HEARTBEAT_EVERY, heartbeat_every, preferred_voters},
 };
 use std::{sync::Arc, time::Duration};

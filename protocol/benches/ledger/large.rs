@@ -3,6 +3,7 @@
 use ed25519_dalek::{Signer, SigningKey};
 use protocol::{
     document::bundle::{SignedBundle, Source},
+    formats::report::SignedReport,
     ledger::{Ledger, documents::DocumentStore, outcome::Effect},
     record::{
         Entry, Founding, Position, Record, Trigger,
@@ -12,7 +13,8 @@ use protocol::{
         trust_document::TrustDocument,
     },
     types::{
-        health_report::{CheckState, Report, SignedReport},
+        format::Format,
+        health_report::{CheckState, Report},
         id::{IncidentId, Name, PeerId, RaftId},
         operators::Trust,
         outcome::{Outcome, Part},
@@ -208,9 +210,9 @@ impl Large {
             sequence: 1,
             checks: checks.collect(),
             facts: BTreeMap::new(),
+            details: Default::default(),
         };
-        let signature = key(peer).sign(&report.signed_bytes()).to_bytes().to_vec();
-        SignedReport { report, signature }
+        SignedReport::new(report, Format::NEWEST, |bytes| key(peer).sign(bytes).to_bytes())
     }
 
     pub(crate) const fn now(&self) -> Timestamp {

@@ -17,6 +17,8 @@ pub struct Host {
     pub labels: Labels,
     pub address: Option<IpAddr>,
     pub description: Option<String>,
+    /// The services, sites, checks and risks that it leaves alone.
+    pub ignore: Vec<String>,
     pub standing_approvals: Vec<StandingApproval>,
 }
 

@@ -8,7 +8,7 @@ use protocol_documents::Severity;
 use protocol_records::announcement::Announcement;
 use protocol_types::{
     id::{Labels, Name, PeerId},
-    refusal::Refusal,
+    refusal::{Refusal, Violation},
     risk::RiskId,
     time::Timestamp,
 };
@@ -36,7 +36,7 @@ pub(crate) fn record(ledger: &mut Ledger, context: &Context, told: &Announcement
     let said = &mut ledger.said_risks;
     let new = told.said.iter().filter(|(peer, id, _)| !said.contains_key(&(*peer, *id)));
     if said.len() + new.count() > SAID_RISKS_MAX {
-        let why = "there are too many risks".to_owned();
+        let why = Violation::TooManyRisks;
         return Err(Refusal::NotAllowed { by: context.by, why });
     }
     for key in &told.gone {

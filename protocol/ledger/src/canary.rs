@@ -15,7 +15,7 @@ use protocol_documents::{
 use protocol_types::{
     document_key::DocumentKey,
     id::{Name, PeerId},
-    refusal::Refusal,
+    refusal::{DocumentFault, Refusal},
 };
 
 impl DocumentStore {
@@ -95,10 +95,11 @@ pub(crate) fn check_canary(ledger: &Ledger, bundle: &Bundle, after: &Draft) -> R
             &ledger.documents.fingerprints,
         ) {
             if !named.iter().any(|one| one.document.key() == change.key) {
-                return invalid(format!(
-                    "{} is still {running}: apply its file without --canary, or run `hearten document rollback {number}`",
-                    change.key
-                ));
+                return invalid(DocumentFault::StillCanary {
+                    key: change.key,
+                    canary: running.to_string(),
+                    stable: number,
+                });
             }
         }
     }
@@ -112,10 +113,7 @@ pub(crate) fn check_canary(ledger: &Ledger, bundle: &Bundle, after: &Draft) -> R
     }
     for change in ledger.documents.changes(stable, &after.documents, &after.fingerprints) {
         if let Some(why) = obstacle(stable, &change.key, after.documents.get(&change.key)) {
-            let key = change.key;
-            return invalid(format!(
-                "{key} can't start on a few hosts, because {why}: apply it without --canary"
-            ));
+            return invalid(DocumentFault::NoCanary { key: change.key, because: why.to_owned() });
         }
     }
     Ok(())

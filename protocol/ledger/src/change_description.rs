@@ -12,6 +12,7 @@ use protocol_documents::{
     bundle::SignedBundle,
     signatures::{Endorsed, OperatorSignature},
 };
+use protocol_formats::orders::name_of_hold;
 use protocol_records::{
     Author, Record,
     operator_command::Action,
@@ -24,7 +25,7 @@ use std::collections::BTreeSet;
 const DETAIL_BYTES_MAX: usize = 1_000;
 
 /// The kind, the subject and the reason of a change.
-type Description<'a> = (ChangeKind, String, &'a str);
+type Description = (ChangeKind, String, String);
 
 /// Describes a signed record before it is applied, because it may remove its own signer.
 pub(crate) fn describe_change(
@@ -43,7 +44,7 @@ pub(crate) fn describe_change(
     let mut detail = detail(ledger, record).unwrap_or_default();
     detail.truncate(detail.floor_char_boundary(DETAIL_BYTES_MAX));
     detail.shrink_to_fit();
-    let (at, reason, signed) = (context.at, reason.to_owned(), Hex(signed));
+    let (at, signed) = (context.at, Hex(signed));
     Some(Change { at, host, kind, subject, detail, reason, signed, signatures })
 }
 
@@ -51,7 +52,7 @@ pub(crate) fn describe_change(
 pub(crate) fn audit(
     ledger: &mut Ledger,
     context: &Context,
-    (kind, subject, reason): Description<'_>,
+    (kind, subject, reason): (ChangeKind, String, &str),
     detail: String,
 ) {
     let (at, host, reason) = (context.at, ledger.roster.name(context.by), reason.to_owned());
@@ -61,9 +62,9 @@ pub(crate) fn audit(
 }
 
 /// The bytes that operators have signed, and what they mean.
-fn signed_part<'a>(ledger: &Ledger, record: &'a Record) -> Option<(Vec<u8>, Description<'a>)> {
+fn signed_part(ledger: &Ledger, record: &Record) -> Option<(Vec<u8>, Description)> {
     let version = |kind, document: &TrustDocument| {
-        (document.signed_bytes(), (kind, document.trust.version.to_string(), ""))
+        (document.signed_bytes(), (kind, document.trust.version.to_string(), String::new()))
     };
     Some(if let Record::Ordered { order } = record {
         (
@@ -71,16 +72,19 @@ fn signed_part<'a>(ledger: &Ledger, record: &'a Record) -> Option<(Vec<u8>, Desc
             describe_action(&order.order.action, |peer| ledger.roster.name(peer)),
         )
     } else if let Record::DocumentsApplied { bundle: SignedBundle { bundle, .. } } = record {
-        (bundle.signed_bytes(), (ChangeKind::Apply, bundle.revision.to_string(), &bundle.message))
+        (
+            bundle.signed_bytes(),
+            (ChangeKind::Apply, bundle.revision.to_string(), bundle.message.clone()),
+        )
     } else if let Record::Proposed { proposal } = record {
-        (proposal.signed_bytes(), (ChangeKind::Propose, proposal.id(), ""))
+        (proposal.signed_bytes(), (ChangeKind::Propose, proposal.id(), String::new()))
     } else if let Record::TrustChanged { trust } = record {
         version(ChangeKind::ChangeTrust, &trust.document)
     } else if let Record::OperatorsChanged { trust, .. } = record {
         version(ChangeKind::ChangeOperators, &trust.document)
     } else if let Record::Founded(founding) = record {
         let first = &founding.trust.document;
-        (first.signed_bytes(), (ChangeKind::Found, first.mesh.to_string(), ""))
+        (first.signed_bytes(), (ChangeKind::Found, first.mesh.to_string(), String::new()))
     } else {
         debug_assert!(record.author() != Author::Operators, "each signed record is listed above");
         return None;
@@ -104,7 +108,7 @@ fn detail(ledger: &Ledger, record: &Record) -> Option<String> {
             Proposal::Order(signed) => {
                 let (kind, subject, reason) =
                     describe_action(&signed.order.action, |peer| ledger.roster.name(peer));
-                Some([kind.as_str(), &subject, reason].join(" ").trim_end().to_owned())
+                Some([kind.as_str(), &subject, &reason].join(" ").trim_end().to_owned())
             }
         };
     }
@@ -150,8 +154,9 @@ fn named(mesh: &Mesh, signatures: Vec<&OperatorSignature>) -> Vec<NamedSignature
     known.map(with_name).collect()
 }
 
-pub fn describe_action(action: &Action, host_name: impl Fn(PeerId) -> String) -> Description<'_> {
-    match action {
+pub fn describe_action(action: &Action, host_name: impl Fn(PeerId) -> String) -> Description {
+    let note;
+    let (kind, subject, reason): (_, _, &str) = match action {
         Action::CreateToken(_) => (ChangeKind::CreateToken, String::new(), ""),
         Action::RemovePeer { peer } => (ChangeKind::RemoveHost, host_name(*peer), ""),
         Action::Freeze { reason } => (ChangeKind::Freeze, String::new(), reason),
@@ -160,6 +165,14 @@ pub fn describe_action(action: &Action, host_name: impl Fn(PeerId) -> String) ->
         Action::ApproveRequest { incident, reason, .. } => {
             (ChangeKind::Approve, incident.to_string(), reason)
         }
+        Action::ApproveStep(approval) => {
+            note = approval.note();
+            (ChangeKind::Approve, approval.incident.to_string(), &note)
+        }
+        Action::ExtendHold { hold, reason, .. } => {
+            (ChangeKind::ExtendHold, name_of_hold(*hold).to_string(), reason)
+        }
+        Action::LiftHold { hold } => (ChangeKind::LiftHold, name_of_hold(*hold).to_string(), ""),
         Action::Approve { incident } => (ChangeKind::Approve, incident.to_string(), ""),
         Action::Deny { incident, reason } => (ChangeKind::Deny, incident.to_string(), reason),
         Action::Acknowledge { incident } => (ChangeKind::Acknowledge, incident.to_string(), ""),
@@ -195,5 +208,6 @@ pub fn describe_action(action: &Action, host_name: impl Fn(PeerId) -> String) ->
         Action::ReadEvidence { incident, .. } => {
             (ChangeKind::ReadEvidence, incident.to_string(), "")
         }
-    }
+    };
+    (kind, subject, reason.to_owned())
 }

@@ -61,6 +61,8 @@ word_enum! {
         PauseRepairs = "pause-repairs",
         UnpauseRepairs = "unpause-repairs",
         ReadEvidence = "read-evidence",
+        ExtendHold = "extend-hold",
+        LiftHold = "lift-hold",
     }
 }
 

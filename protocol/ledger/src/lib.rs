@@ -39,7 +39,6 @@ pub mod change_description;
 pub mod change_impact;
 pub mod changes;
 pub mod clock_correction;
-pub mod cover;
 pub(crate) mod default_limits;
 pub mod documents;
 pub mod first_restart;

@@ -16,7 +16,7 @@ use crate::{
 use protocol_documents::{Bounds, By, Document, Mode, On, Rollout, Runbook, Step};
 use protocol_formats::documents::marked_repeat;
 use protocol_records::{Position, Trigger, budget::Journal, local_start::LocalStart};
-use protocol_types::feature::Feature;
+use protocol_types::{feature::Feature, refusal::Violation};
 use protocol_types::{
     format::Format,
     id::{IncidentId, Labels, PeerId},
@@ -169,20 +169,20 @@ impl Ledger {
 /// Stores a start as an incident that is over. A host sends its starts in order, so a copy is refused.
 pub(crate) fn log(ledger: &mut Ledger, context: &Context, start: &LocalStart) -> Outcome {
     let by = context.by;
-    let invalid = |why: String| Refusal::NotAllowed { by, why };
-    check_local_start(start).map_err(|error| invalid(error.to_string()))?;
+    let invalid = |why| Refusal::NotAllowed { by, why };
+    check_local_start(start).map_err(|error| invalid(Violation::of(error)))?;
     if ledger.local_starts.get(&by).is_some_and(|latest| *latest >= start.number) {
-        return Err(invalid("the log has this start already".to_owned()));
+        return Err(invalid(Violation::KnownStart));
     }
     let (Some(check), Some(report)) = (start.check.clone(), start.report.clone()) else {
-        return Err(invalid("the start lacks its check or its report".to_owned()));
+        return Err(invalid(Violation::IncompleteStart));
     };
     let (verdict, since, summary) =
         (Verdict::Fail, start.since.min(context.at), start.summary.clone());
     let trigger = Trigger::Check { check, verdict, since, summary: summary.clone() };
     let draft = draft_beside_others(ledger, context, by, &trigger)?;
     if !draft.plan.as_ref().is_some_and(Runbook::starts_after_a_crash) {
-        return Err(invalid("the runbook of this check has no start".to_owned()));
+        return Err(invalid(Violation::NoStart));
     }
     let (key, ended_at) = (draft.cooldown_key(), report.finished_at.min(context.at));
     let earlier = key.as_ref().and_then(|key| ledger.incidents.last_repair_at.get(key).copied());

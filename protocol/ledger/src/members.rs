@@ -13,7 +13,7 @@ use protocol_types::{
     id::{Labels, Name, PeerId, RaftId},
     member::{Member, MemberStatus},
     peer_info::{PeerInfo, Run},
-    refusal::Refusal,
+    refusal::{Refusal, Violation},
     time::Timestamp,
 };
 use serde::{Deserialize, Serialize};
@@ -151,7 +151,7 @@ impl Roster {
         is_renamed_by_admin: bool,
     ) -> Outcome {
         let not_allowed = |why| Refusal::NotAllowed { by: context.by, why };
-        record_limits::check_host(info).map_err(|error| not_allowed(error.to_string()))?;
+        record_limits::check_host(info).map_err(|error| not_allowed(Violation::of(error)))?;
         let old_name = self.member(info.id).map(|member| &member.info().name);
         let is_described = |name: &Name| documents.host(name).is_some();
         if old_name != Some(&info.name)
@@ -159,8 +159,8 @@ impl Roster {
             && (is_described(&info.name) || old_name.is_some_and(is_described))
         {
             // Neighbors would act on the host that the document describes.
-            let why = "a host can't take or give up a name that has a [[host]] document: use `hearten host rename`";
-            return Err(not_allowed(why.to_owned()));
+            let why = Violation::DescribedName;
+            return Err(not_allowed(why));
         }
         self.name_is_free(&info.name, info.id)?;
         if info.raft_id.0 != 0
@@ -168,20 +168,17 @@ impl Roster {
         {
             return Err(Refusal::NotAllowed {
                 by: context.by,
-                why: format!("store {} belongs to another host", info.raft_id),
+                why: Violation::ForeignStore { store: info.raft_id },
             });
         }
         let mut member = self.own_entry(context, info.id)?.clone();
         if info.public_key != member.info().public_key {
-            return Err(Refusal::NotAllowed { by: context.by, why: "a host keeps its key".into() });
+            return Err(Refusal::NotAllowed { by: context.by, why: Violation::OtherKey });
         }
         let known = member.info();
         let is_other_run = known.generation == info.generation && known.run.id != info.run.id;
         if info.generation < known.generation || is_other_run {
-            let why = format!(
-                "the host was already started {} times, so its data directory is an old copy",
-                known.generation
-            );
+            let why = Violation::OldCopy { starts: known.generation };
             return Err(Refusal::NotAllowed { by: context.by, why });
         }
         let is_first = member.info().raft_id == RaftId::default();
@@ -311,10 +308,7 @@ impl Roster {
     /// Returns the author's own entry. A peer cannot change the entry of another one.
     fn own_entry(&self, context: &Context, peer: PeerId) -> Result<&Member, Refusal> {
         if context.by != peer {
-            return Err(Refusal::NotAllowed {
-                by: context.by,
-                why: "a host can only report about itself".into(),
-            });
+            return Err(Refusal::NotAllowed { by: context.by, why: Violation::ForeignEntry });
         }
         self.0
             .get(peer)

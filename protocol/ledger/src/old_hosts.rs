@@ -5,11 +5,14 @@
 use crate::{Ledger, incident::Incident};
 use protocol_documents::{By, Probe, Runbook};
 use protocol_records::Trigger;
-use protocol_types::{outcome::Part, peer_info::PeerInfo, refusal::Refusal, verdict::Verdict};
+use protocol_types::{
+    outcome::Part,
+    peer_info::PeerInfo,
+    refusal::{Prohibition, REPAIRS_ARE_OFF, Refusal},
+    verdict::Verdict,
+};
 
 const NAMED_MAX: usize = 5;
-const REPAIRS_ARE_OFF: &str =
-    "an upgraded leader starts crashed services, but other repairs are off";
 
 impl Ledger {
     /// The hosts that keep the mesh in an outdated format, whether they run or not.
@@ -44,8 +47,7 @@ impl Ledger {
             || has_begun
             || matches!(incident.trigger, Trigger::Operator { .. })
             || (incident.next_step_index == 0 && self.begins_with_start(incident));
-        let why = || format!("{REPAIRS_ARE_OFF}: upgrade all hosts");
-        is_allowed.then_some(()).ok_or_else(|| Refusal::Forbidden { why: why() })
+        is_allowed.then_some(()).ok_or(Refusal::Forbidden { why: Prohibition::OldHosts })
     }
 
     /// Runbooks from before format 7 have no start of their own. Their check says that the service doesn't run.

@@ -11,7 +11,7 @@ use protocol_records::{
 use protocol_types::{
     id::Name,
     operators::{Operator, Role, Scope, Trust},
-    refusal::Refusal,
+    refusal::{Prohibition, Refusal},
 };
 use serde::{Deserialize, Serialize};
 
@@ -64,11 +64,9 @@ impl Mesh {
     /// [`Refusal::Forbidden`] for a revoked key, [`Refusal::OrderNotSigned`] for an unknown one.
     pub fn operator(&self, key: &[u8; 32]) -> Result<(&Name, &Operator), Refusal> {
         self.operators().operator(key).ok_or_else(|| match self.trust.owner(key) {
-            Some(name) => Refusal::Forbidden {
-                why: format!(
-                    "this key of {name} was revoked: name your new key with --key, or ask an admin to run `hearten operator add`"
-                ),
-            },
+            Some(name) => {
+                Refusal::Forbidden { why: Prohibition::RevokedKey { name: name.to_owned() } }
+            }
             None => Refusal::OrderNotSigned,
         })
     }
@@ -77,17 +75,17 @@ impl Mesh {
     pub fn check_role(&self, key: &[u8; 32], role: Role, scope: &Scope) -> Result<(), Refusal> {
         let (name, operator) = self.operator(key)?;
         let why = if operator.role < role {
-            format!(
-                "{name} has the role {}, but this needs {}",
-                operator.role.as_str(),
-                role.as_str()
-            )
+            Prohibition::Role { name: name.clone(), has: operator.role, needs: role }
         } else if !operator.scope.contains(scope) {
-            format!("{name} may only act on {}, but this affects {scope}", operator.scope)
+            Prohibition::Scope {
+                name: name.clone(),
+                has: operator.scope.clone(),
+                needs: scope.clone(),
+            }
         } else {
             return Ok(());
         };
-        Err(Refusal::Forbidden { why: format!("{why}: `hearten operator list` shows whom to ask") })
+        Err(Refusal::Forbidden { why })
     }
 
     /// Checks that operators of this mesh have signed a record that needs their signatures. The
@@ -138,8 +136,7 @@ impl Mesh {
         let needed = self.operators().thresholds.of(risk);
         if self.signer(signed.signature.key).is_browser {
             // One person can have a browser and a key, so they must not count as two.
-            let why =
-                format!("this needs the signatures of {needed} operators: use the command line");
+            let why = Prohibition::BrowserAlone { needed };
             return if needed == 1 { Ok(()) } else { Err(Refusal::Forbidden { why }) };
         }
         signed.signatures().try_for_each(|one| self.check_role(&one.key, risk.role(), scope))?;

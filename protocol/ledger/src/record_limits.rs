@@ -20,7 +20,7 @@ use protocol_types::{
     health_report::SUMMARY_BYTES_MAX,
     id::{LABEL_BYTES_MAX, LABELS_MAX, PeerId},
     peer_info::PeerInfo,
-    refusal::Refusal,
+    refusal::{Refusal, Violation},
 };
 use std::fmt;
 
@@ -224,18 +224,18 @@ fn limit(
 /// itself. Documents and orders carry the signature of their operator. Only the leader itself makes
 /// decisions. No field may be larger than [`check_limits`] allows.
 pub fn may_forward(from: PeerId, entry: &Entry) -> Result<(), Refusal> {
-    let refused = |why: &str| Err(Refusal::NotAllowed { by: from, why: why.to_owned() });
+    let refused = |why| Err(Refusal::NotAllowed { by: from, why });
     if entry.by != from {
-        return refused("a host writes in its own name only");
+        return refused(Violation::ForeignName);
     }
     match entry.record.author() {
         Author::Anyone | Author::Operators => {}
         Author::Peer(peer) if peer == from => {}
-        Author::Peer(_) => return refused("only the host itself can report this"),
-        Author::Founder => return refused("a mesh can be founded only once"),
-        Author::Leader => return refused("only the leader decides"),
+        Author::Peer(_) => return refused(Violation::ForeignFact),
+        Author::Founder => return refused(Violation::SecondFounding),
+        Author::Leader => return refused(Violation::NotLeader),
     }
-    check_limits(&entry.record).or_else(|why| refused(&why.to_string()))
+    check_limits(&entry.record).or_else(|why| refused(Violation::of(why)))
 }
 
 /// The maximum output that is stored per attempt.

@@ -5,6 +5,7 @@
 //! whole mesh is upgraded.
 
 use crate::{Ledger, apply::formats, canary, package_holds::HoldStore};
+use protocol_formats::cover::{FORMAT_OF_COVER, uncover};
 use protocol_records::updates::Trials;
 use protocol_types::feature::Feature;
 use protocol_types::{
@@ -110,7 +111,10 @@ impl<'de> Visitor<'de> for LedgerVisitor {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut fields: A) -> Result<Ledger, A::Error> {
-        let mut ledger = read(&mut fields)?.uncovered().map_err(Error::custom)?;
+        let mut ledger = read(&mut fields)?;
+        if let Some(cover) = ledger.frozen.as_ref().filter(|_| ledger.format == FORMAT_OF_COVER) {
+            return uncover(&cover.reason).map_err(Error::custom);
+        }
         canary::read_stable_texts(&mut ledger);
         formats::follow_settings(&mut ledger);
         Ok(ledger)
@@ -120,5 +124,30 @@ impl<'de> Visitor<'de> for LedgerVisitor {
 impl<'de> Deserialize<'de> for Ledger {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_tuple(FIELDS_MAX, LedgerVisitor)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Freeze;
+    use data_encoding::BASE64_NOPAD;
+    use protocol_types::codec;
+
+    fn covered(bytes: &[u8]) -> Vec<u8> {
+        let freeze = Freeze { since: Timestamp::default(), reason: BASE64_NOPAD.encode(bytes) };
+        codec::encode(&Ledger {
+            format: FORMAT_OF_COVER,
+            frozen: Some(freeze),
+            ..Ledger::default()
+        })
+    }
+
+    #[test]
+    fn cover_opens_as_the_ledger_in_it() {
+        let week_began_at = Some(Timestamp::from_millis(7));
+        let real = codec::encode(&Ledger { format: Format(9), week_began_at, ..Ledger::default() });
+        assert_eq!(codec::encode(&codec::decode::<Ledger>(&covered(&real)).unwrap()), real);
+        assert!(codec::decode::<Ledger>(&covered(&covered(&real))).is_err());
     }
 }

@@ -10,7 +10,8 @@ pub struct AttemptReport {
     /// By the worker's clock. `None` if the attempt was not started.
     pub started_at: Option<Timestamp>,
     pub finished_at: Timestamp,
-    /// What the command printed to stdout and stderr, or the rule that refused the attempt.
+    /// What the command printed to stdout and stderr, or the rule that refused the attempt. A declined step has
+    /// its reason in the first line, and may quote the log of its service below.
     pub output: String,
 }
 
@@ -28,6 +29,3 @@ pub struct EvidenceSummary {
     /// Other peers that have confirmed that they keep a copy.
     pub keepers: Vec<PeerId>,
 }
-
-/// Begins the output of a step that has decided to do nothing.
-pub const DECLINED: &str = "left alone: ";

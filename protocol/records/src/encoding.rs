@@ -3,7 +3,6 @@
 //! The records and fields of format 7 and later are [escaped](protocol_types::escaped).
 
 use crate::Record;
-use protocol_types::feature::Feature;
 use protocol_types::{
     escaped::{self, Escaped},
     format::Format,
@@ -13,6 +12,7 @@ use protocol_types::{
     refusal::Refusal,
     shared_change::EditId,
 };
+use protocol_types::{feature::Feature, refusal::Prohibition};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::VariantAccess};
 
 numbered! {
@@ -83,7 +83,7 @@ impl Record {
     /// Refuses a record that some host of a mesh with this format could not read.
     pub fn check_format(&self, format: Format) -> Result<(), Refusal> {
         if self.escaped_since().is_some_and(|first| format < first) {
-            let why = format!("the mesh still uses format {format}: upgrade all hosts first");
+            let why = Prohibition::OldFormat { format };
             return Err(Refusal::Forbidden { why });
         }
         Ok(())

@@ -5,7 +5,6 @@ pub mod announcement;
 pub mod attempt_report;
 pub mod budget;
 pub mod check_request;
-pub mod declined;
 mod encoding;
 pub mod epoch;
 pub mod evidence_request;

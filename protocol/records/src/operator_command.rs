@@ -80,15 +80,13 @@ pub enum Action {
         alert: AlertId,
         reason: String,
     },
-    /// Like `Approve`, but only for the request that the person has seen.
+    /// `ApproveStep` as formats up to 9 sign it. `protocol_formats::orders` reads both.
     ApproveRequest {
         incident: IncidentId,
-        /// A forged ledger could give the ID of the incident to another runbook or host.
         runbook: Name,
         host: String,
         step: u32,
         until: Timestamp,
-        /// It can be empty.
         reason: String,
     },
     RejectProposal {
@@ -119,6 +117,44 @@ pub enum Action {
         incident: IncidentId,
         reader: PeerId,
     },
+    ApproveStep(Approval),
+    /// No host tries the versions of this hold before that time.
+    ExtendHold {
+        hold: u64,
+        until: Timestamp,
+        reason: String,
+    },
+    LiftHold {
+        hold: u64,
+    },
+}
+
+/// Like [`Action::Approve`], but only for the request that the person has seen.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Approval {
+    pub incident: IncidentId,
+    /// A forged ledger could give the ID of the incident to another runbook or host.
+    pub runbook: Name,
+    pub host: String,
+    pub step: u32,
+    pub until: Timestamp,
+    /// It can be empty.
+    pub reason: String,
+    /// The digest of the difference that an undo may take back.
+    pub change: Option<String>,
+}
+
+impl Approval {
+    /// The change that it undoes, if it is an approval for several hosts.
+    pub fn shared_edit(&self) -> Option<EditId> {
+        EditId::parse(self.change.as_ref()?)
+    }
+
+    /// The change and the reason, for people.
+    pub fn note(&self) -> String {
+        let change = self.change.as_ref().map(|digest| format!("change {digest} "));
+        (change.unwrap_or_default() + &self.reason).trim_end().to_owned()
+    }
 }
 
 impl Action {
@@ -134,6 +170,9 @@ impl Action {
             | Self::Close { .. }
             | Self::Approve { .. }
             | Self::ApproveRequest { .. }
+            | Self::ApproveStep(_)
+            | Self::ExtendHold { .. }
+            | Self::LiftHold { .. }
             | Self::StartMaintenance { .. }
             | Self::EndMaintenance { .. }
             | Self::RunRunbook { .. }
@@ -145,12 +184,6 @@ impl Action {
             | Self::AllowRemote { .. }
             | Self::RenameHost { .. } => Risk::Trust,
         }
-    }
-
-    /// The change that it undoes, if it is an approval for several hosts.
-    pub fn shared_edit(&self) -> Option<EditId> {
-        let Self::ApproveRequest { reason, .. } = self else { return None };
-        EditId::parse(change_in(reason)?)
     }
 
     /// Whether formats 4 and 5 lack it.
@@ -171,6 +204,9 @@ impl Action {
             | Self::Unfreeze
             | Self::Close { .. }
             | Self::ApproveRequest { .. }
+            | Self::ApproveStep(_)
+            | Self::ExtendHold { .. }
+            | Self::LiftHold { .. }
             | Self::Deny { .. }
             | Self::Acknowledge { .. }
             | Self::StartMaintenance { .. }
@@ -188,18 +224,6 @@ impl Action {
             | Self::EndAlert { .. } => false,
         }
     }
-}
-
-const CHANGE: &str = "change ";
-
-/// The reason of an approval that also names the change to undo. An order has no field for that.
-pub fn with_change(digest: &str, reason: &str) -> String {
-    format!("{CHANGE}{digest} {reason}").trim_end().to_owned()
-}
-
-/// The digest that [`with_change`] has added.
-pub fn change_in(reason: &str) -> Option<&str> {
-    reason.strip_prefix(CHANGE)?.split(' ').next()
 }
 
 /// A build of Hearten.

@@ -1,6 +1,9 @@
 //! Who can write which record, and which incident a record belongs to.
 
-use crate::{Record, operator_command::Action};
+use crate::{
+    Record,
+    operator_command::{Action, Approval},
+};
 use protocol_documents::signatures::OperatorSignature;
 use protocol_types::id::{IncidentId, PeerId};
 
@@ -113,6 +116,7 @@ impl Record {
                 Action::Close { incident, .. }
                 | Action::Approve { incident }
                 | Action::ApproveRequest { incident, .. }
+                | Action::ApproveStep(Approval { incident, .. })
                 | Action::Deny { incident, .. }
                 | Action::ReadEvidence { incident, .. }
                 | Action::Acknowledge { incident } => Some(*incident),
@@ -122,6 +126,8 @@ impl Record {
                 | Action::Unfreeze
                 | Action::StartMaintenance { .. }
                 | Action::EndMaintenance { .. }
+                | Action::ExtendHold { .. }
+                | Action::LiftHold { .. }
                 | Action::RunRunbook { .. }
                 | Action::Upgrade(_)
                 | Action::RejectProposal { .. }

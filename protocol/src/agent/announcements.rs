@@ -4,7 +4,10 @@
 use super::{Agent, BOOT_ID, Output, PendingFact, failure_detector::self_health};
 use crate::{
     record::Record,
-    types::{health_report::Report, member::MemberStatus as Running, time::Now, verdict::Verdict},
+    types::{
+        health_report::Report, member::MemberStatus as Running, report::ReportDetails, time::Now,
+        verdict::Verdict,
+    },
 };
 use std::time::Duration;
 
@@ -110,12 +113,14 @@ impl Agent {
             sequence: self.sequence,
             checks: self.checks.states(),
             facts,
+            details: ReportDetails {
+                checks: self.checks.details(),
+                is_quiet: self.context.pauses.is_quiet,
+                risks: self.context.risks.clone(),
+            },
         };
-        let mut details = self.checks.report_details();
-        details.is_quiet = self.context.pauses.is_quiet;
-        details.risks.clone_from(&self.context.risks);
-        self.context.view.keep(report.clone().into(), details.clone());
-        out.push(Output::Publish(self.context.for_sending(report, details)));
+        self.context.view.keep(report.clone().into());
+        out.push(Output::Publish(self.context.for_sending(report)));
     }
 
     /// Sends a fact to the leader, unless it was sent a moment ago. Callers repeat this until the

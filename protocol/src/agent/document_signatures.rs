@@ -17,11 +17,11 @@ use crate::{
         spec::ClientSpec,
     },
     formats::documents::Fingerprint,
-    ledger::{Ledger, documents::Revision, incident::Incident},
+    ledger::{Ledger, documents::Revision, ignored::Ignored, incident::Incident},
     record::trust_document::TrustChain,
     types::{
         document_key::DocumentKind,
-        id::{Name, PeerId},
+        id::{Labels, Name, PeerId},
         operators::Trust,
         refusal::Refusal,
     },
@@ -54,6 +54,14 @@ impl AgentContext {
     pub fn with_signed_client(&self, notifier: &Notifier) -> Notifier {
         let client = self.is_signed_notifier(notifier).then(|| notifier.client.clone());
         Notifier { client: client.unwrap_or_default(), ..notifier.clone() }
+    }
+
+    /// What the host with this name and these labels ignores. A slice has that only in the signed text of its document.
+    pub fn ignored<'a>(&'a self, host: &Name, labels: &'a Labels) -> Ignored<'a> {
+        let signed = self
+            .signed_document(self.info.id, DocumentKind::Host, host)
+            .and_then(Document::as_host);
+        Ignored { document: signed, labels }
     }
 
     /// The signed proxy and certificates for an [`Output::CheckIn`](super::Output::CheckIn).

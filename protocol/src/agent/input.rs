@@ -3,13 +3,13 @@
 use super::{DeliveryError, Proposal};
 use crate::{
     agent::PendingFact,
+    formats::report::SignedReport,
     ledger::Ledger,
     record::{
         Entry, Position, ProbeResult,
         attempt_report::{AttemptReport, EvidenceSummary},
     },
     types::{
-        health_report::SignedReport,
         id::{IncidentId, Labels, Name, PeerId, RaftId},
         operators::Trust,
         peer_info::PeerInfo,

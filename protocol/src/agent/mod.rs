@@ -363,6 +363,8 @@ impl Agent {
                 self.voter_answered(now, (incident, attempt), voter, answer);
             }
             Input::Finished { incident, attempt, report } => {
+                let report =
+                    crate::formats::attempts::written_for(report, self.context.ledger.format());
                 self.finished(now, incident, attempt, report);
             }
             Input::EvidenceTaken { incident, evidence } => {

@@ -6,11 +6,12 @@ use crate::{
         paths::facts::{self, Path},
         shared_replica::Verified,
     },
+    formats::report::SignedReport,
     ledger::Ledger,
     types::{
-        health_report::{CheckState, Report, SignedReport},
+        health_report::{CheckState, Report},
         id::{Name, PeerId},
-        report::{CheckDetails, ReportDetails},
+        report::CheckDetails,
         time::Timestamp,
         verdict::Verdict,
     },
@@ -23,7 +24,6 @@ use std::{
 #[derive(Debug, Clone, Default)]
 struct Seen {
     report: Option<Arc<Report>>,
-    details: ReportDetails,
     alive: Option<bool>,
     since: Timestamp,
     /// Whether gossip has ever reported this host as unheard.
@@ -53,7 +53,7 @@ impl View {
         }
         let member = ledger.roster().member(signed.report.peer);
         if member.is_some_and(|member| signed.is_by(&member.info().public_key)) {
-            self.open(Arc::new(signed.report));
+            self.keep(Arc::new(signed.report));
         } else {
             self.dropped += 1;
         }
@@ -67,7 +67,7 @@ impl View {
         }
         let member = ledger.roster().member(report.peer);
         if member.is_some_and(|member| verified.is_by(&member.info().public_key)) {
-            self.open(Arc::clone(report));
+            self.keep(Arc::clone(report));
         } else {
             self.dropped += 1;
         }
@@ -94,14 +94,7 @@ impl View {
         self.unheard.remove(&peer);
     }
 
-    fn open(&mut self, mut report: Arc<Report>) {
-        match ReportDetails::take_from(&mut report) {
-            Ok(details) => self.keep(report, details.unwrap_or_default()),
-            Err(_malformed) => self.dropped += 1,
-        }
-    }
-
-    pub(super) fn keep(&mut self, report: Arc<Report>, details: ReportDetails) {
+    pub(super) fn keep(&mut self, report: Arc<Report>) {
         let ails = |(name, state): &(&Name, &CheckState)| {
             !name.is_remote() && (state.verdict != Verdict::Pass || state.unstable_since.is_some())
         };
@@ -115,9 +108,8 @@ impl View {
         let paths = Some(facts::paths(&report)).filter(|paths| !paths.is_empty());
         self.has_new_paths |= self.paths.remove(&report.peer) != paths;
         self.paths.extend(paths.map(|paths| (report.peer, paths)));
-        let seen = self.peers.entry(report.peer).or_default();
-        seen.report = Some(report);
-        seen.details = details;
+        let peer = report.peer;
+        self.peers.entry(peer).or_default().report = Some(report);
     }
 
     /// The hosts with checks that fail, warn, flap or cannot run, with their reports and the names of
@@ -127,12 +119,12 @@ impl View {
     }
 
     pub(super) fn is_quiet(&self, peer: PeerId) -> bool {
-        self.peers.get(&peer).is_some_and(|seen| seen.details.is_quiet)
+        self.report(peer).is_some_and(|it| it.details.is_quiet)
     }
 
     /// `None` unless the host has looked for risks.
     pub(super) fn risks(&self, peer: PeerId) -> Option<&[crate::types::risk::Risk]> {
-        self.peers.get(&peer)?.details.risks.as_deref()
+        self.report(peer)?.details.risks.as_deref()
     }
 
     pub fn set_liveness(&mut self, peer: PeerId, alive: bool, at: Timestamp) {
@@ -180,12 +172,12 @@ impl View {
 
     /// The further fields of [`Self::check`].
     pub fn details(&self, peer: PeerId, check: &Name) -> CheckDetails {
-        let details = self.peers.get(&peer).and_then(|seen| seen.details.checks.get(check));
+        let details = self.report(peer).and_then(|it| it.details.checks.get(check));
         details.cloned().unwrap_or_default()
     }
 
     pub(crate) fn all_details(&self, peer: PeerId) -> impl Iterator<Item = (&Name, &CheckDetails)> {
-        self.peers.get(&peer).into_iter().flat_map(|seen| &seen.details.checks)
+        self.report(peer).into_iter().flat_map(|it| &it.details.checks)
     }
 
     /// The worst known verdict of a host as a number, from 0 (all checks pass) to 3 (a check

@@ -6,10 +6,8 @@ use crate::{
     codec,
     document::Probe,
     types::{
-        alert::EXPIRED,
-        health_report::{CHECKS_OMITTED, CheckState, Report, STARTING},
+        health_report::{CHECKS_OMITTED, CheckState, Report},
         id::Name,
-        numbered::{Numbered, is_default},
         report::ReportDetails,
         verdict::Verdict,
     },
@@ -22,32 +20,19 @@ const BYTES_MAX: usize = 32 << 10;
 /// Room for the fact about the omitted checks, and for longer lengths.
 const SPARE_BYTES: usize = 64;
 
-/// In a report without details, the previous release takes these words for a state.
-fn suggests_details(state: &CheckState) -> bool {
-    (state.verdict == Verdict::Unknown && state.summary.starts_with(STARTING))
-        || (state.verdict == Verdict::Pass && state.summary == EXPIRED)
-}
-
 impl AgentContext {
-    /// The report as all hosts of the mesh can read it.
-    pub(super) fn for_sending(&self, report: Report, mut details: ReportDetails) -> Report {
-        let format = self.ledger.format();
-        let mut report = self.shortened(report, &details);
-        details.checks.retain(|name, check| {
-            *check = std::mem::take(check).limited_to(format);
-            report.checks.contains_key(name) && !is_default(check)
-        });
-        let details = details.limited_to(format);
-        if !is_default(&details) || report.checks.values().any(suggests_details) {
-            details.put_into(&mut report);
-        }
-        report
+    /// The report with as much as fits.
+    pub(super) fn for_sending(&self, mut report: Report) -> Report {
+        let mut details = std::mem::take(&mut report.details);
+        let report = self.shortened(report, &details);
+        details.checks.retain(|name, _| report.checks.contains_key(name));
+        Report { details, ..report }
     }
 
     /// Keeps as many verdicts as fit, the most important ones first. Summaries get the space that is
     /// left, in the same order.
     fn shortened(&self, mut report: Report, details: &ReportDetails) -> Report {
-        // Details are sent in Base64.
+        // Format 9 sends details in Base64.
         let bytes_of_details = |name: &Name| {
             let sent = details.checks.get_key_value(name);
             sent.map_or(0, |check| codec::encode(&check).len() * 4 / 3)

@@ -2,9 +2,9 @@
 
 use super::{Agent, context::AgentContext};
 use crate::{
-    ledger::ignored::ignored_in,
+    ledger::ignored::Ignored,
     types::{
-        id::{Labels, PeerId},
+        id::PeerId,
         risk::{RISKS_MAX, Risk},
     },
 };
@@ -16,15 +16,16 @@ pub struct HostRisk {
     pub risk: Risk,
 }
 
-/// Whether a host with these labels ignores the risk, or its service.
-pub fn is_dismissed(labels: &Labels, risk: &Risk) -> bool {
-    ignored_in(labels).any(|(_, name)| *name == risk.subject || *name == risk.id.to_string())
+/// Whether a host ignores the risk, or its service.
+pub fn is_dismissed(ignored: Ignored<'_>, risk: &Risk) -> bool {
+    ignored.names().any(|name| name == risk.subject || name == risk.id.to_string())
 }
 
 /// The next report has the most urgent of these.
 pub fn report_risks(agent: &mut Agent, risks: &[Risk]) {
     let labels = agent.context.labels();
-    let wanted = risks.iter().filter(|it| !is_dismissed(&labels, it));
+    let ignored = agent.context.ignored(&agent.context.info.name, &labels);
+    let wanted = risks.iter().filter(|it| !is_dismissed(ignored, it));
     let mut risks = Vec::from_iter(wanted.map(Risk::bounded));
     risks.sort_by_key(|it| (!it.is_near, it.kind));
     risks.truncate(RISKS_MAX);
@@ -40,7 +41,8 @@ pub fn known_risks(context: &AgentContext) -> Vec<HostRisk> {
     for (peer, member) in context.ledger.roster().running() {
         let is_heard = peer == context.info.id || context.view.is_alive(peer) != Some(false);
         let reported = context.view.risks(peer).filter(|_| is_heard).unwrap_or_default();
-        let risks = reported.iter().take(RISKS_MAX).filter(|it| !is_dismissed(&member.labels, it));
+        let ignored = context.ignored(&member.info().name, &member.labels);
+        let risks = reported.iter().take(RISKS_MAX).filter(|it| !is_dismissed(ignored, it));
         all.extend(risks.map(|it| HostRisk {
             peer,
             host: member.info().name.to_string(),

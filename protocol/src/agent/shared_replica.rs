@@ -1,9 +1,10 @@
 //! Shared replicas: simulations with many agents apply each entry and verify each report only once.
 
 use crate::{
+    formats::report::SignedReport,
     ledger::{Ledger, outcome::Effect},
     record::{Entry, Position},
-    types::health_report::{Report, SignedReport},
+    types::health_report::Report,
 };
 use std::sync::Arc;
 

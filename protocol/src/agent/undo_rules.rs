@@ -4,14 +4,12 @@ use super::{Agent, WorkOrder, context::AgentContext, leader::notification_facts:
 use crate::{
     agent::standing_approvals::repair_claim,
     document::{Probe, repair::is_for_backend},
+    formats::orders,
     ledger::{
         incident::{Incident, NotificationKind},
         repair_rules,
     },
-    record::{
-        Record,
-        operator_command::{Action, change_in},
-    },
+    record::{Record, operator_command::Approval},
     types::{
         id::{Labels, Name, PeerId},
         refusal::Refusal,
@@ -92,17 +90,14 @@ impl Agent {
         let place = incident.attempts.iter().find(|one| one.number == order.attempt)?.step;
         let (rule, signed) =
             (incident.step(place)?.approve.as_ref()?, incident.approved.get(&place)?);
-        let Action::ApproveRequest { incident: id, host, step, reason, .. } = &signed.order.action
-        else {
-            return None;
-        };
+        let Approval { incident: id, host, step, change, .. } =
+            orders::approval(&signed.order.action)?;
         let none = BTreeMap::new();
         let browsers = if rule.command_line { &none } else { &context.browsers };
-        let is_own =
-            (*id, *step, host.as_str()) == (incident.id, place, context.info.name.as_str());
+        let is_own = (id, step, host.as_str()) == (incident.id, place, context.info.name.as_str());
         let is_valid = (is_own || context.is_shared_approval(incident, place, signed))
             && signed.has_approvers(&context.trust, browsers);
-        change_in(reason).filter(|_| is_valid).map(str::to_owned)
+        change.filter(|_| is_valid)
     }
 
     /// A host to compare with: it is up, and its service passes this check.

@@ -6,6 +6,7 @@
 use super::context::AgentContext;
 use crate::{
     document::{Document, Mode, host_index::Index},
+    formats::orders,
     ledger::{
         documents::DocumentStore,
         incident::{Attempt, Incident},
@@ -63,7 +64,7 @@ impl AgentContext {
         signed: &SignedOrder,
     ) -> bool {
         let is_by_browser = self.browsers.values().any(|key| *key == signed.signature.key);
-        signed.order.action.shared_edit().is_some()
+        orders::shared_edit(&signed.order.action).is_some()
             && incident.peer == self.info.id
             && incident.step(step).is_some_and(|it| it.is_undo())
             && incident.opened_at <= signed.order.expires
@@ -100,11 +101,9 @@ impl AgentContext {
             self.ledger.roster().name(incident.peer)
         };
         let is_for_this = |signed: &SignedOrder| {
-            if let Action::ApproveRequest { incident: id, runbook, host, step, .. } =
-                &signed.order.action
-            {
-                (*id, runbook, host) == (incident.id, &plan.name, &affected)
-                    && (rule.is_none() || *step == attempt.step)
+            if let Some(it) = orders::approval(&signed.order.action) {
+                (it.incident, &it.runbook, &it.host) == (incident.id, &plan.name, &affected)
+                    && (rule.is_none() || it.step == attempt.step)
             } else {
                 signed.order.action == Action::Approve { incident: incident.id }
             }

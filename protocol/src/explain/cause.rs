@@ -2,16 +2,11 @@
 
 use crate::{
     document::redaction::{Redaction, without_passwords},
+    formats::attempts::Declined,
     ledger::incident::{Attempt, Incident},
-    record::declined::Declined,
+    record::AttemptReport,
     types::outcome::{Outcome, Part},
 };
-
-/// The output of a step of `hearten repair` begins like this if it has changed nothing.
-pub const DECLINED: &str = crate::record::attempt_report::DECLINED;
-
-/// A second line may follow that quotes the log of the service.
-pub const AT_FAILURE: &str = crate::record::declined::AT_FAILURE;
 
 /// A phone shows little more.
 const LINES_MAX: usize = 3;
@@ -108,8 +103,8 @@ pub fn is_error(line: &str) -> bool {
 }
 
 /// The reason why a step of `hearten repair` has done nothing.
-pub fn why_declined(output: &str) -> Option<&str> {
-    Declined::parse(output).map(|it| it.reason).filter(|it| !it.is_empty())
+pub fn why_declined(report: &AttemptReport) -> Option<&str> {
+    Declined::of(report).map(|it| it.reason).filter(|it| !it.is_empty())
 }
 
 /// The part of a service's own log that says why it has ended, as one line.
@@ -173,11 +168,11 @@ pub fn of_failed_step(incident: &Incident) -> Option<(&Attempt, String)> {
     // The step of a neighbor doesn't say why a host is silent.
     let mut ended = incident.attempts.iter().rev().filter(|_| !incident.trigger.is_silence());
     let attempt = ended.find(|attempt| attempt.part != Part::Undo && attempt.report.is_some())?;
-    let report = attempt.report.as_ref().filter(|report| report.outcome == Outcome::Failed)?;
-    let output = redacted(incident, &report.output);
+    let report =
+        attempt.report.as_ref().filter(|report| report.outcome.for_runbook() == Outcome::Failed)?;
     // The reason why a step has done nothing is not that of the failure.
-    let output = Declined::parse(&output).map_or(Some(output.as_str()), |it| it.log)?;
-    Some((attempt, lines(output)?))
+    let output = Declined::of(report).map_or(Some(report.output.as_str()), |it| it.log)?;
+    Some((attempt, lines(&redacted(incident, output))?))
 }
 
 /// The unit whose journal `systemctl` refers to in this output.

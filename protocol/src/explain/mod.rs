@@ -272,10 +272,10 @@ fn outcome(ledger: &Ledger, incident: &Incident, number: u32) -> String {
                 text
             }
         }
-        Outcome::Failed if let Some(reason) = cause::why_declined(&report.output) => {
+        Outcome::Failed | Outcome::Declined if let Some(reason) = cause::why_declined(report) => {
             format!("step {step} did nothing on {worker}, because {reason}")
         }
-        Outcome::Failed => {
+        Outcome::Failed | Outcome::Declined => {
             let code =
                 report.exit_code.map_or_else(String::new, |code| format!(" with code {code}"));
             message(format!("step {step} failed on {worker}{code}{took}"))

@@ -11,7 +11,7 @@ use protocol::{
     ledger::{Ledger, apply::recovery::Recovery},
     record::{
         Record,
-        operator_command::{Action, with_change},
+        operator_command::{Action, Approval},
     },
     types::{
         report::{CheckDetails, Server, SharedCause},
@@ -171,22 +171,23 @@ fn end_of_the_tries_is_told_if_no_question_is_open() {
 
 #[test]
 fn worker_takes_the_change_from_the_signed_approval() {
-    for (reason, expected) in
-        [(with_change("3fa9c1", "my typo"), Some("3fa9c1")), (String::new(), None)]
-    {
+    for (format, expected) in [(9, Some("3fa9c1")), (10, Some("3fa9c1")), (9, None), (10, None)] {
         let mut driver = mesh();
         fails(&mut driver, "site", true, None);
         driver.pass(60_000);
         let incident = driver.ledger.open_incidents().next().expect("a question").clone();
         let (until, host) = (incident.asked.expect("a question").until, "web-2".to_owned());
-        let action = Action::ApproveRequest {
+        let action = Action::ApproveStep(Approval {
             incident: incident.id,
             runbook: name("site"),
             host,
             step: 0,
             until,
-            reason,
-        };
+            reason: "my typo".to_owned(),
+            change: expected.map(str::to_owned),
+        });
+        let action =
+            protocol::formats::orders::written_for(action, protocol::types::format::Format(format));
         driver
             .write(Record::Ordered { order: ordered(1, at(driver.now), action) })
             .expect("signed");

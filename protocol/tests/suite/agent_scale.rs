@@ -92,8 +92,14 @@ fn simultaneous_failure_of_all_hosts_logs_each_incident_once() {
         let checks = (0..20).map(|m| (name(&format!("other-{m}")), state.clone()));
         let mut checks: BTreeMap<_, _> = checks.collect();
         checks.insert(name("web"), state);
-        let report =
-            Report { peer: id(n), generation: 1, sequence: 1, checks, facts: BTreeMap::new() };
+        let report = Report {
+            peer: id(n),
+            generation: 1,
+            sequence: 1,
+            checks,
+            facts: BTreeMap::new(),
+            details: Default::default(),
+        };
         lone.tell(Input::ReportReceived(sign_report(n, report)));
     }
     let count = |lone: &Lone| u64::try_from(lone.log.len()).expect("few");

@@ -96,6 +96,7 @@ fn report_is_dropped_if_another_host_signed_it() {
         sequence,
         checks: BTreeMap::new(),
         facts: BTreeMap::new(),
+        details: Default::default(),
     };
     let mut agent = agent(1, mesh.ledger);
     let signed = sign_report(2, report(1));

@@ -121,7 +121,7 @@ fn voters_confirm_a_heal_step_with_the_override_or_the_canary_of_its_worker() {
 fn overrides_count_toward_the_size_of_a_bundle() {
     let rest = format!("command = '{}'{}", "x".repeat(60_000), in_zones(&["b"], "").repeat(16));
     let checks = [1, 2, 3, 4, 5].map(|n| format!("[[check]]\nname = 'c{n}'\n{rest}\n"));
-    let read = |text: &str| read_bundle(&bundle(1, text), &Default::default()).map(drop);
+    let read = |text: &str| protocol::ledger::Ledger::default().draft(&bundle(1, text)).map(drop);
     assert!(read(&checks[0]).is_ok());
     assert!(read(&checks.concat()).unwrap_err().to_string().contains("with their overrides"));
 }

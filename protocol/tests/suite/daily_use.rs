@@ -191,17 +191,19 @@ fn maintenance_holds_reminders_until_its_end() {
 
 #[test]
 fn ignored_service_ends_its_incident_and_only_on_that_host() {
-    let mut driver = mesh(&format!("{WEB}{UNIT}"));
-    shop_is(&mut driver, ServiceStatus::Crashed);
-    apply(&mut driver, "[[host]]\nname = 'web-2'\nlabels = { ignored_1 = 'shop.service' }\n");
-    driver.pass(30_000);
-    assert_eq!([1, 2].map(|n| driver.host(n).agent.own_checks().count()), [2, 0]);
-    assert_eq!(driver.ledger.open_incidents().count(), 0);
-    assert!(
-        driver.messages().last().is_some_and(|it| it.contains("is ignored now")),
-        "{:?}",
-        driver.messages()
-    );
+    for key in ["ignore = ['shop.service']", "labels = { ignored_1 = 'shop.service' }"] {
+        let mut driver = mesh(&format!("{WEB}{UNIT}"));
+        shop_is(&mut driver, ServiceStatus::Crashed);
+        apply(&mut driver, &format!("[[host]]\nname = 'web-2'\n{key}\n"));
+        driver.pass(30_000);
+        assert_eq!([1, 2].map(|n| driver.host(n).agent.own_checks().count()), [2, 0]);
+        assert_eq!(driver.ledger.open_incidents().count(), 0);
+        assert!(
+            driver.messages().last().is_some_and(|it| it.contains("is ignored now")),
+            "{:?}",
+            driver.messages()
+        );
+    }
 }
 
 /// Its step has run five minutes ago.

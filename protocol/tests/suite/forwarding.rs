@@ -314,7 +314,7 @@ fn oversized_fields_are_rejected_with_the_field_name() {
         assert_eq!(fits, Ok(()), "{field}");
         let why = format!("{field} has {} {unit}, but at most {most} are allowed", most + 1);
         let answer = may_forward(id(2), &entry(2, &record(most + 1)));
-        assert_eq!(answer, Err(Refusal::NotAllowed { by: id(2), why }));
+        assert_eq!(answer, Err(Refusal::NotAllowed { by: id(2), why: why.into() }));
     }
 }
 

@@ -4,13 +4,14 @@
 //! instead of updating the fixture. Only ever append values.
 
 use crate::common::{
-    Mesh, ended, evidence_by, failing, founding, id, info, name, ordered, sign_report, signed,
+    Mesh, ended, evidence_by, failing, founding, id, info, name, ordered, sign_report_in, signed,
     silent, token, trust_of,
 };
 use protocol::{
     anomaly::FalseAlarmRate,
     codec,
     document::Selector,
+    formats::report::SignedReport,
     ledger::Ledger,
     record::{
         DeliveryStatus, Entry, Failing, Missing, ProbeResult, Record, Silence, StormCause, Trigger,
@@ -19,7 +20,7 @@ use protocol::{
     },
     types::{
         alert::{Alert, AlertEvent},
-        health_report::{CheckState, Report, SignedReport, Verification},
+        health_report::{CheckState, Report, Verification},
         id::IncidentId,
         job::{
             self, Beat, DeadlineModel, Health, JobId, JobRef, JobRegistration, JobSchedule, Ping,
@@ -346,8 +347,9 @@ fn report() -> SignedReport {
         sequence: 4,
         checks: BTreeMap::from([(name("web"), state)]),
         facts: BTreeMap::from([("kernel".to_owned(), "6.1".to_owned())]),
+        details: Default::default(),
     };
-    sign_report(2, report)
+    sign_report_in(2, report, protocol::types::format::Format::OLDEST)
 }
 
 fn order() -> SignedOrder {

@@ -69,13 +69,33 @@ fn neighbor_gets_the_document_of_its_target_from_any_revision() {
     mesh.documents(&(hosts(1..=100, "b") + &hosts(111..=200, "b"))).unwrap();
     mesh.documents("limits.at_once = 3").unwrap();
     assert_eq!(own(&mesh), ["b-100"]);
+    // A member that has restarted reads its saved slice, and then gets only the changes.
+    let mut saved = slice_of(&mesh, 100);
+    assert!(saved.to_ledger().documents().host(&name("web-101")).is_none());
     let witnesses = [1, 2, 3].map(|n| (n, ProbeResult::NoAnswer));
     let incident = mesh.opened(101, silent(mesh.now, &witnesses));
     mesh.assign(incident, 100);
     assert_eq!(own(&mesh), ["b-1", "b-100", "a-101"], "web-1 collects the evidence");
-    let slice = slice_of(&mesh, 100).to_ledger();
+    saved.apply(slice_of(&mesh, 100).update_since(&saved));
+    let slice = saved.to_ledger();
     assert_eq!(slice.facts(id(101), false).unwrap().labels["bmc"], "a-101");
     assert!(slice.documents().host(&name("web-102")).is_none());
+}
+
+#[test]
+fn member_of_a_large_mesh_knows_what_it_ignores() {
+    let own = "[[host]]\nname = 'web-100'\nignore = ['cron.service']\n";
+    let mesh = Mesh::newest(200, &(hosts(1..=99, "a") + own + &hosts(101..=200, "a")));
+    let agent = Agent::new(AgentConfig {
+        card: newest_info(100),
+        trust: trust(),
+        policy: Default::default(),
+        ledger: slice_of(&mesh, 100).to_ledger(),
+        started: Default::default(),
+    });
+    let labels = agent.context().labels();
+    let ignored = agent.context().ignored(&name("web-100"), &labels);
+    assert_eq!(Vec::from_iter(ignored.names()), ["cron.service"]);
 }
 
 #[test]

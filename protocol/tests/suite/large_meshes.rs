@@ -5,9 +5,9 @@ use crate::common::{Mesh, driver::Driver, id, info, trust};
 use protocol::types::format::Format;
 use protocol::{
     agent::{Agent, AgentConfig, Input, Output, RaftStatus},
+    formats::report::SignedReport,
     record::{Position, ProbeResult, Record},
-    types::health_report::{Report, SignedReport},
-    types::time::Now,
+    types::{health_report::Report, time::Now},
     uplink::{Cursor, HealthTable, heartbeat_every, preferred_voters, suspect_after},
 };
 use std::{
@@ -134,16 +134,18 @@ fn few_hosts_gossip_once_a_large_mesh_is_upgraded() {
 #[test]
 fn reader_of_a_table_gets_each_report_once_and_begins_again_after_a_restart() {
     let report = |peer, sequence| {
-        Arc::new(SignedReport {
-            report: Report {
+        Arc::new(SignedReport::new(
+            Report {
                 peer: id(peer),
                 generation: 1,
                 sequence,
                 checks: [].into(),
                 facts: [].into(),
+                details: Default::default(),
             },
-            signature: Vec::new(),
-        })
+            Format::NEWEST,
+            |_| [0; 64],
+        ))
     };
     let (mut table, now) = (HealthTable::new(1), Duration::ZERO);
     (1..=300).for_each(|peer| table.add_report(report(peer, 2)));

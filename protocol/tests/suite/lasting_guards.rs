@@ -1,12 +1,13 @@
 //! Trials of updates outlast their leader, and holds end only on evidence.
 
 use crate::{
-    common::{Mesh, at, driver::Driver, id, name},
+    common::{Mesh, at, driver::Driver, id},
     shared_changes::{GUARD, breaks, mesh, mesh_in, obeys, order, serving, turn, version},
 };
 use protocol::{
     agent::leader::update_turns::{TurnRequest, UpdateStage},
-    ledger::package_holds::{PackageHold, rules::extension_selector},
+    formats::orders::written_for,
+    ledger::package_holds::PackageHold,
     record::{Record, operator_command::Action, updates::BadPackages},
     types::{format::Format, verdict::Verdict},
 };
@@ -121,18 +122,30 @@ fn last_host_that_serves_does_not_try_a_held_version() {
 }
 
 #[test]
-fn operator_extends_a_hold() {
-    let (mut driver, hold) = held();
-    let extension = Action::StartMaintenance {
-        name: name(&hold.name()),
-        peers: Default::default(),
-        selector: extension_selector(),
-        until: at(driver.now + 100 * HOUR),
-        reason: String::new(),
-    };
-    order(&mut driver, extension).expect("it is active");
-    assert_eq!(after(&mut driver, 99), [true, true]);
-    assert_eq!(after(&mut driver, 2), [false, true]);
+fn operator_extends_and_lifts_a_hold_with_the_orders_of_both_formats() {
+    for format in [Format(9), Format(10)] {
+        let (mut driver, PackageHold { number: hold, .. }) = held();
+        let (until, reason) = (at(driver.now + 100 * HOUR), String::new());
+        let [extend, lift] =
+            [Action::ExtendHold { hold, until, reason }, Action::LiftHold { hold }]
+                .map(|it| written_for(it, format));
+        order(&mut driver, extend.clone()).expect("it is active");
+        assert_eq!(after(&mut driver, 99), [true, true]);
+        assert_eq!(after(&mut driver, 2), [false, true]);
+        order(&mut driver, lift).expect("it is active");
+        assert_eq!(driver.ledger.package_holds(at(driver.now)).count(), 0);
+        order(&mut driver, extend).expect_err("it was lifted");
+    }
+}
+
+#[test]
+fn mesh_of_format_9_writes_no_order_that_its_hosts_can_not_read() {
+    let mut driver = mesh_in(Format(9), GUARD);
+    let order = crate::common::ordered(1, at(driver.now), Action::LiftHold { hold: 1 });
+    let record = Record::Ordered { order };
+    let refusal = driver.ledger.check_writable(&record).unwrap_err();
+    assert!(refusal.to_string().contains("still uses format 9"), "{refusal}");
+    assert_eq!(driver.write(record), Err(refusal));
 }
 
 #[test]

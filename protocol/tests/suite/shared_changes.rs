@@ -12,10 +12,11 @@ use protocol::{
         checks::settling::{Settled, Settling},
         leader::update_turns::{Turn, TurnRequest, UpdateStage},
     },
+    formats::orders::written_for,
     ledger::{outcome::Outcome, package_holds::HOLD_LASTS},
     record::{
         Record,
-        operator_command::{Action, with_change},
+        operator_command::{Action, Approval},
         pause::{Pause, PauseSource},
         updates::BadPackages,
     },
@@ -99,11 +100,10 @@ fn approve(driver: &mut Driver, incident: IncidentId, edit: &str) -> Outcome {
     let known = &driver.ledger.incidents()[&incident];
     let (host, until) =
         (driver.ledger.roster().name(known.peer), known.asked.expect("a question").until);
-    let reason = with_change(&EditId::of(&edit).to_string(), "");
-    order(
-        driver,
-        Action::ApproveRequest { incident, runbook: name("site"), host, step: 0, until, reason },
-    )
+    let (runbook, change) = (name("site"), Some(EditId::of(&edit).to_string()));
+    let approval =
+        Approval { incident, runbook, host, step: 0, until, reason: String::new(), change };
+    order(driver, written_for(Action::ApproveStep(approval), driver.ledger.format()))
 }
 
 /// The same edit breaks three hosts, one after the other.

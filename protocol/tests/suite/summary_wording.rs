@@ -1,10 +1,12 @@
 //! The output of a command changes no decision.
 
-use crate::common::{Mesh, driver::Driver, id, sign_report};
+use crate::common::{Mesh, driver::Driver, id, sign_report, sign_report_in};
 use protocol::{
     agent::{Input, Output, peer_view::View},
+    formats::report::SignedReport,
     types::{
-        alert::EXPIRED, health_report::Report, id::Name, report::CheckDetails, verdict::Verdict,
+        alert::EXPIRED, format::Format, health_report::Report, id::Name, report::CheckDetails,
+        verdict::Verdict,
     },
 };
 
@@ -48,6 +50,11 @@ fn published(driver: &Driver) -> Report {
     latest.expect("a report")
 }
 
+/// The bytes of the latest report, as text.
+fn in_format_9(driver: &Driver) -> String {
+    String::from_utf8_lossy(&sign_report_in(2, published(driver), Format(9)).encode()).into_owned()
+}
+
 fn view_of(driver: &Driver, report: Report) -> View {
     let mut view = View::default();
     view.hear(&driver.ledger, sign_report(2, report));
@@ -67,8 +74,10 @@ fn output_of_a_command_is_not_read_as_a_state() {
         let view = driver.hosts[&1].agent.view();
         assert_eq!(view.details(id(2), &parent()), CheckDetails::default());
         assert_eq!(view.check(id(2), &parent()).unwrap().summary, output);
-        let has_details = published(&driver).facts.contains_key("#");
-        assert!(has_details, "the previous release would read the wording: {output}");
+        assert!(
+            in_format_9(&driver).contains("\u{1}#"),
+            "the previous release would read the wording: {output}"
+        );
     }
 }
 
@@ -76,10 +85,8 @@ fn output_of_a_command_is_not_read_as_a_state() {
 fn starting_service_is_known_to_the_leader() {
     let driver = run(TCP, Verdict::Unknown, "starting: db is activating");
     assert_eq!(driver.executed(), []);
-    let (view, sent) = (driver.hosts[&1].agent.view(), published(&driver));
-    assert!(view.details(id(2), &parent()).is_starting);
-    assert_eq!(sent.facts.get("#").map(String::as_str), Some("AQEBAQZwYXJlbnQBAQE"));
-    assert!(!view.report(id(2)).unwrap().facts.contains_key("#"), "users see the facts");
+    assert!(driver.hosts[&1].agent.view().details(id(2), &parent()).is_starting);
+    assert!(in_format_9(&driver).contains("AQEBAQZwYXJlbnQBAQE"));
 }
 
 #[test]
@@ -100,12 +107,11 @@ fn details_of_a_run_count_and_its_wording_does_not() {
 }
 
 #[test]
-fn report_with_malformed_details_is_dropped() {
+fn report_with_malformed_details_is_not_read() {
     let driver = run(COMMAND, Verdict::Pass, "fine");
     for details in ["?", "", "AQEJAQ"] {
         let mut report = published(&driver);
         assert_eq!(report.facts.insert("#".to_owned(), details.to_owned()), None);
-        let view = view_of(&driver, report);
-        assert_eq!((view.dropped, view.report(id(2))), (1, None));
+        assert!(SignedReport::decode(&sign_report_in(2, report, Format(9)).encode()).is_err());
     }
 }

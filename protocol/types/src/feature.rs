@@ -102,6 +102,8 @@ features! {
     Risks = 9,
     /// Reports say to which project a service belongs. Hosts describe a service, and send its log to operators.
     ServicePages = 9,
+    /// Reports have their details as a field. Approvals, holds and declined steps have their own variants.
+    RealTypes = 10,
 }
 
 impl Format {

@@ -14,7 +14,7 @@ impl Format {
     pub const OLDEST: Self = Self(4);
     /// The format of the previous release, which alone runs fully beside this one.
     pub const PREVIOUS: Self = Self(9);
-    pub const NEWEST: Self = Self(9);
+    pub const NEWEST: Self = Self(10);
 
     /// Whether a mesh with this format has hosts from before the previous release, so that most repairs are off.
     pub const fn is_outdated(self) -> bool {

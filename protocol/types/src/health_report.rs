@@ -4,12 +4,11 @@
 //! never causes an action. This always takes a record in the log.
 
 use crate::{
-    codec::{self, CodecError},
     id::{IncidentId, Name, PeerId},
+    report::ReportDetails,
     time::Timestamp,
     verdict::Verdict,
 };
-use ed25519_dalek::{Signature, VerifyingKey};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -89,6 +88,7 @@ pub struct Report {
     pub checks: BTreeMap<Name, CheckState>,
     /// A few facts of the host: `boot_id`, `kernel`, `load`.
     pub facts: BTreeMap<String, String>,
+    pub details: ReportDetails,
 }
 
 impl Report {
@@ -121,37 +121,5 @@ impl Report {
     pub const fn is_newer_than(&self, other: &Self) -> bool {
         self.generation > other.generation
             || (self.generation == other.generation && self.sequence > other.sequence)
-    }
-
-    pub fn signed_bytes(&self) -> Vec<u8> {
-        codec::encode(&("hearten report", self))
-    }
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SignedReport {
-    pub report: Report,
-    /// 64 bytes.
-    pub signature: Vec<u8>,
-}
-
-impl SignedReport {
-    pub fn encode(&self) -> Vec<u8> {
-        codec::encode(self)
-    }
-
-    /// Decodes a report from the network.
-    ///
-    /// # Errors
-    /// If the bytes are too many or not a report.
-    pub fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
-        codec::decode_within(bytes, REPORT_BYTES_MAX)
-    }
-
-    /// Whether the peer with this key signed exactly this report.
-    pub fn is_by(&self, public_key: &[u8; 32]) -> bool {
-        let Ok(key) = VerifyingKey::from_bytes(public_key) else { return false };
-        let Ok(signature) = Signature::from_slice(&self.signature) else { return false };
-        key.verify_strict(&self.report.signed_bytes(), &signature).is_ok()
     }
 }

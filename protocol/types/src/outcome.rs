@@ -23,5 +23,15 @@ word_enum! {
         Refused = "refused",
         /// It is not known whether it ran to its end.
         Unknown = "unknown",
+        /// The step has looked at the service, and has decided to change nothing.
+        Declined = "declined",
+    }
+}
+
+impl Outcome {
+    /// What the outcome means for a runbook: after a declined step, it goes on as after a failed one.
+    #[must_use]
+    pub const fn for_runbook(self) -> Self {
+        if let Self::Declined = self { Self::Failed } else { self }
     }
 }

@@ -1,8 +1,4 @@
-//! The fields that a health report has got since release 0.2.0.
-//!
-//! They travel in one reserved entry of [`Report::facts`]. So the signature covers them, and gossip,
-//! uplinks and relays pass them on unchanged. The receiver takes the entry out before anything
-//! reads the facts.
+//! What a health report says about services, beyond the verdicts of their checks.
 
 use super::{
     healing::{EarlierOutages, LeftDown},
@@ -10,20 +6,9 @@ use super::{
     service_status::ServiceStatus,
     shared_change::{EditId, Packages},
 };
-use crate::{
-    codec::{self, CodecError},
-    health_report::Report,
-    id::Name,
-    numbered,
-};
-use data_encoding::BASE64_NOPAD;
+use crate::{id::Name, numbered};
 use serde::{Deserialize, Serialize};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
-
-const FACT: &str = "#";
+use std::collections::{BTreeMap, BTreeSet};
 
 numbered! {
     /// Further fields of a [`CheckState`](crate::health_report::CheckState).
@@ -117,7 +102,7 @@ pub enum SharedCause {
 }
 
 numbered! {
-    /// Further fields of a [`Report`].
+    /// Further fields of a [`Report`](crate::health_report::Report).
     pub struct ReportDetails {
         /// Checks with default details are left out.
         1 => checks: BTreeMap<Name, CheckDetails>, since CheckDetails;
@@ -135,21 +120,5 @@ impl CheckDetails {
 
     pub fn is_left_to_others(&self) -> bool {
         self.status.is_some_and(ServiceStatus::is_left_to_others)
-    }
-}
-
-impl ReportDetails {
-    pub fn put_into(&self, report: &mut Report) {
-        report.facts.insert(FACT.to_owned(), BASE64_NOPAD.encode(&codec::encode(self)));
-    }
-
-    /// Returns `None` for a report without details.
-    pub fn take_from(report: &mut Arc<Report>) -> Result<Option<Self>, CodecError> {
-        let Some(text) = report.facts.get(FACT) else { return Ok(None) };
-        let bytes = BASE64_NOPAD
-            .decode(text.as_bytes())
-            .map_err(|error| CodecError::Malformed { reason: error.to_string() })?;
-        Arc::make_mut(report).facts.remove(FACT);
-        codec::decode(&bytes).map(Some)
     }
 }

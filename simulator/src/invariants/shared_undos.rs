@@ -3,8 +3,8 @@
 use super::Observed;
 use crate::invariants::invariant::{AgentStep, Invariant, executions};
 use protocol::{
+    formats::orders,
     ledger::incident::{Attempt, Fact, Incident},
-    record::operator_command::Action,
     types::{outcome::Outcome, refusal::Refusal, time::Timestamp},
 };
 
@@ -29,11 +29,13 @@ impl Invariant for SharedUndos {
         for execution in executions(world, agent_step) {
             let ((incident, attempt), all) = (execution?, world.truth().incidents());
             let approval = incident.approved.get(&attempt.step);
-            let Some(signed) = approval.filter(|it| it.order.action.shared_edit().is_some()) else {
+            let Some(signed) =
+                approval.filter(|it| orders::shared_edit(&it.order.action).is_some())
+            else {
                 continue;
             };
-            if let Action::ApproveRequest { incident: named, .. } = &signed.order.action
-                && all.get(named).is_some_and(|it| {
+            if let Some(named) = orders::approval(&signed.order.action).map(|it| it.incident)
+                && all.get(&named).is_some_and(|it| {
                     questions(it, attempt).max() < questions(incident, attempt).min()
                 })
             {

@@ -192,7 +192,7 @@ impl World<'_> {
         let outcome = if execution.runs_out { Outcome::TimedOut } else { execution.ends };
         let exit_code = match outcome {
             Outcome::Succeeded => Some(0),
-            Outcome::Failed => Some(1),
+            Outcome::Failed | Outcome::Declined => Some(1),
             Outcome::TimedOut | Outcome::Refused | Outcome::Unknown => None,
         };
         self.note(by, &format!("attempt {} of {} ends: {}", key.1, key.0, outcome.as_str()));

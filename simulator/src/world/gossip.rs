@@ -9,10 +9,8 @@ use super::{
 use ed25519_dalek::Signer;
 use protocol::{
     agent::{Input, shared_replica::Verified},
-    types::{
-        health_report::{Report, SignedReport},
-        id::PeerId,
-    },
+    formats::report::SignedReport,
+    types::{health_report::Report, id::PeerId},
 };
 use std::{rc::Rc, time::Duration};
 
@@ -163,8 +161,9 @@ impl World<'_> {
     pub(super) fn publish(&mut self, daemon: Daemon, report: &Report) {
         self.rouse(daemon);
         let Some(host) = self.hosts.get_mut(&daemon.peer) else { return };
-        let signature = host.key.sign(&report.signed_bytes()).to_bytes().to_vec();
-        let signed = SignedReport { report: report.clone(), signature };
+        let format = host.process.as_ref().map(|it| it.agent.ledger().format()).unwrap_or_default();
+        let signed =
+            SignedReport::new(report.clone(), format, |bytes| host.key.sign(bytes).to_bytes());
         let verified = Verified::new(signed.clone(), host.info.public_key);
         let reported = Rc::new(Told { signed, verified });
         let place = host.place_in_shard;

@@ -4,6 +4,7 @@ use crate::scenario::{Disk as DiskHealth, Peer};
 use ed25519_dalek::{Signer, SigningKey};
 use protocol::{
     agent::{Agent, Input, RaftStatus, shared_replica::Verified},
+    formats::report::SignedReport,
     ledger::{
         Ledger,
         slice::{Slice, Slicer},
@@ -11,7 +12,6 @@ use protocol::{
     record::ProbeResult,
     types::{
         format::Format,
-        health_report::SignedReport,
         id::{IncidentId, PeerId},
         peer_info::{PeerInfo, Run},
         time::{Now, Timestamp},

@@ -3,7 +3,7 @@
 use super::state::World;
 use crate::{invariants::AttemptKey, scenario::BadChange};
 use protocol::{
-    record::operator_command::{Action, with_change},
+    record::operator_command::{Action, Approval},
     types::{
         id::{IncidentId, Name, PeerId},
         report::CheckDetails,
@@ -76,14 +76,15 @@ impl World<'_> {
         let ledger = &self.raft.truth;
         let (incident, (_, edit)) = (ledger.incidents().get(&id)?, ledger.undo_question(id)?);
         let asked = incident.asked.filter(|_| incident.asks_for_undo())?;
-        Some(Action::ApproveRequest {
+        Some(Action::ApproveStep(Approval {
             incident: id,
             runbook: incident.plan.as_ref()?.name.clone(),
             host: ledger.roster().name(incident.peer),
             step: asked.step,
             until: asked.until,
-            reason: with_change(&edit.to_string(), ""),
-        })
+            reason: String::new(),
+            change: Some(edit.to_string()),
+        }))
     }
 
     pub(super) fn given_status(

@@ -9,15 +9,13 @@ use protocol::{
     anomaly::CheckModels,
     codec,
     document::bundle::SignedBundle,
+    formats::report::SignedReport,
     ledger::Ledger,
     record::{
         Entry, Record,
         operator_command::{Order, SignedOrder},
     },
-    types::{
-        health_report::{REPORT_BYTES_MAX, SignedReport},
-        time::Timestamp,
-    },
+    types::{health_report::REPORT_BYTES_MAX, time::Timestamp},
 };
 use serde::{Serialize, de::DeserializeOwned};
 use std::fmt::Debug;

@@ -18,10 +18,11 @@ use node_uplinks::{
 use protocol::{
     agent::{Agent, AgentConfig, Input, Output, TICK, failure_detector::self_health},
     codec,
+    formats::report::SignedReport,
     ledger::outcome::Outcome,
     record::{Entry, ProbeResult, trust_document::TrustChain},
     types::{
-        health_report::SignedReport,
+        format::Format,
         id::{Name, PeerId, RaftId},
         peer_info::{PeerInfo, Run},
         time::Timestamp,
@@ -205,8 +206,9 @@ impl Member {
         if let Output::Publish(mut report) = output {
             // The long sleeps are on purpose.
             report.facts.remove(self_health::FACT);
-            let signature = self.key.sign(&report.signed_bytes()).to_vec();
-            uplink.report.send_replace(Some(SignedReport { report, signature }));
+            uplink.report.send_replace(Some(SignedReport::new(report, Format::NEWEST, |bytes| {
+                self.key.sign(bytes)
+            })));
             None
         } else if let Output::SaveLocalStarts(_) = output {
             Some(Input::LocalStartsSaved(Err("it has no disk".to_owned())))

@@ -10,6 +10,7 @@ use node_setup::operator_key;
 use protocol::{
     codec,
     document::bundle::{Bundle, SignedBundle, Source},
+    formats::report::SignedReport,
     ledger,
     record::{
         DeliveryStatus, Entry, Record, Trigger,
@@ -17,7 +18,8 @@ use protocol::{
         operator_command::{Action, Order},
     },
     types::{
-        health_report::{Report, SignedReport},
+        format::Format,
+        health_report::Report,
         id::{IncidentId, Name, PeerId, RaftId},
         outcome::Outcome,
         peer_info::{PeerInfo, Run},
@@ -220,7 +222,9 @@ impl Thief {
     fn not_allowed(&self, mesh: &mut Mesh, by: PeerId, record: Record, why: &str) -> Result<()> {
         let what = format!("{record:?}");
         match self.propose(mesh, by, record)? {
-            Err(Refusal::NotAllowed { by, why: said }) if said.contains(why) && by == self.me => {
+            Err(Refusal::NotAllowed { by, why: said })
+                if said.to_string().contains(why) && by == self.me =>
+            {
                 Ok(())
             }
             other => bail!("{what}: {other:?}"),
@@ -341,9 +345,12 @@ fn others_speak_for_themselves(mesh: &mut Mesh, thief: &Thief, incident: Inciden
         sequence: u64::MAX,
         checks: BTreeMap::new(),
         facts: BTreeMap::from([("kernel".to_owned(), "mischief".to_owned())]),
+        details: Default::default(),
     };
-    let signature = thief.papers.key.sign(&report.signed_bytes()).to_vec();
-    let heard = thief.ask(mesh, &Ask::Hear(SignedReport { report, signature }))?;
+    let heard = thief.ask(
+        mesh,
+        &Ask::Hear(SignedReport::new(report, Format::NEWEST, |bytes| thief.papers.key.sign(bytes))),
+    )?;
     ensure!(matches!(heard, Reply::Heard), "{heard:?}");
     until("the forged report is dropped", || {
         (mesh[leader].counter("reports_dropped").ok()? > before).then_some(())

@@ -70,7 +70,8 @@ calls! {
             Operator(Viewer) => ReadLog,
         }
         Order: Action {
-            Operator(Approver) => Freeze Unfreeze Close Approve ApproveRequest Deny Acknowledge
+            Operator(Approver) => Freeze Unfreeze Close Approve ApproveRequest ApproveStep Deny Acknowledge
+                ExtendHold LiftHold
                 StartMaintenance EndMaintenance RunRunbook EndAlert RejectProposal PauseRepairs ReadEvidence,
             Operator(Admin) => CreateToken RemovePeer Upgrade AllowRemote RenameHost,
         }

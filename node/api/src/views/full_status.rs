@@ -13,7 +13,6 @@ use super::{
 };
 use protocol::{
     agent::Agent,
-    ledger::ignored::ignored_in,
     types::{
         report::ARCHITECTURE,
         time::{Now, Timestamp},
@@ -217,13 +216,13 @@ impl FullStatus {
         let jobs =
             jobs.map(|(name, state)| format!("job \"{name}\": {state}; see `hearten job list`"));
         let ignored = self.mesh.hosts.iter().flat_map(|host| {
-            let names = ignored_in(&host.labels).filter(|(_, name)| !name.starts_with("risk-"));
-            names.map(|(_, name)| format!("{name} on {}", host.name))
+            let names = host.ignored_names().into_iter().filter(|name| !name.starts_with("risk-"));
+            names.map(|name| format!("{name} on {}", host.name))
         });
         let ignored = Vec::from_iter(ignored);
         let ignored = ignored.first().map(|first| match ignored.len() {
             ..=3 => format!("ignored: {}", ignored.join(", ")),
-            count => format!("ignored: {first}, and {} more in the labels of the hosts", count - 1),
+            count => format!("ignored: {first}, and {} more; see `hearten host show`", count - 1),
         });
         let down = services.iter().filter(|one| one.is_down()).take(SERVICES_NAMED_MAX);
         partial

@@ -26,6 +26,9 @@ use std::{
 pub struct MeshView {
     pub schema: u32,
     pub mesh: String,
+    /// The format of the mesh. 0 from release 0.3.0 and older.
+    #[serde(default)]
+    pub format: u32,
     /// The ID of the mesh, in hexadecimal.
     pub id: String,
     /// The host that answers.
@@ -52,9 +55,6 @@ pub struct FullMeshView {
     pub remote_operators: BTreeSet<Name>,
     #[serde(default)]
     pub web_urls: Vec<String>,
-    /// The format of the mesh. 0 from release 0.3.0 and older.
-    #[serde(default)]
-    pub format: u32,
     /// Only the command of release 0.5.0 reads these three.
     #[serde(default)]
     has_mesh_wide_recipes: bool,
@@ -85,7 +85,6 @@ impl FullMeshView {
             join_addresses: agent.context().join_addresses(None),
             entrances: hosts.filter_map(entrance).collect(),
             has_mesh_wide_recipes: is_upgraded,
-            format: agent.ledger().format().0,
             has_shared_secrets: is_upgraded,
             has_host_index: is_upgraded,
         })
@@ -116,6 +115,7 @@ impl MeshView {
             revision: agent.ledger().documents().revision(),
             canary: agent.ledger().documents().canary().cloned(),
             now: agent.log_now(now),
+            format: agent.ledger().format().0,
             endorsed: mesh.endorsed.clone(),
             chain: mesh.trust.clone(),
             web_url: agent.ledger().settings().web_urls.first().cloned(),

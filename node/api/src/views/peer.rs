@@ -17,7 +17,7 @@ use protocol::{
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
@@ -69,6 +69,9 @@ pub struct PeerRow {
     /// The failure domain. Empty if the host has none.
     pub zone: String,
     pub labels: Labels,
+    /// The services, sites and checks that it doesn't watch.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ignored: Vec<String>,
     pub address: String,
     pub health: Health,
     /// When the host entered this state.
@@ -202,6 +205,12 @@ fn health(agent: &Agent, peer: PeerId, member: &Member, state: PeerState) -> Hea
 }
 
 impl PeerRow {
+    /// What the host ignores. An agent of release 0.5.0 only sends the labels.
+    pub fn ignored_names(&self) -> BTreeSet<&str> {
+        let labeled = protocol::formats::ignored::in_labels(&self.labels).map(|(_, name)| name);
+        self.ignored.iter().chain(labeled).map(String::as_str).collect()
+    }
+
     fn of(agent: &Agent, peer: PeerId, member: &Member) -> Self {
         let (state, since) = state(agent, peer, member);
         let info = member.info();
@@ -212,6 +221,12 @@ impl PeerRow {
             role: role(agent, peer, member),
             zone: member.zone().to_owned(),
             labels: member.labels.clone(),
+            ignored: agent
+                .context()
+                .ignored(&info.name, &member.labels)
+                .names()
+                .map(str::to_owned)
+                .collect(),
             address: info.address.to_string(),
             health: health(agent, peer, member, state),
             since,

@@ -3,11 +3,11 @@
 use protocol::{
     agent::Agent,
     document::{Document, Documents, HostFacts, Probe},
-    ledger::{Ledger, documents::texts::Draft},
+    ledger::{Ledger, documents::texts::Draft, ignored::Ignored},
     trigger::description::shortened,
     types::{
-        document_key::DocumentKey,
-        id::{Labels, Name, PeerId},
+        document_key::{DocumentKey, DocumentKind},
+        id::{Name, PeerId},
     },
 };
 use serde::{Deserialize, Serialize};
@@ -47,10 +47,11 @@ impl<'a> Protection<'a> {
     fn of(
         ledger: &Ledger,
         documents: &'a Documents,
-        labels: &Labels,
+        ignored: Ignored<'_>,
         service: &str,
         reported: &BTreeSet<Name>,
     ) -> Self {
+        let labels = ignored.labels;
         let watches = |spec: &Document| {
             let Some(check) = spec.as_check().filter(|it| it.selector.fits(labels)) else {
                 return false;
@@ -67,7 +68,7 @@ impl<'a> Protection<'a> {
                     check.watched_service().map_or(was_reported, |it| it.as_str() == service),
                 ),
             };
-            is_about && name.is_some_and(|name| !ledger.ignores(labels, &name, check))
+            is_about && name.is_some_and(|name| !ledger.ignores(ignored, &name, check))
         };
         let keys = |wanted: &dyn Fn(&Document) -> bool| {
             BTreeSet::from_iter(documents.iter().filter(|(_, it)| wanted(it)).map(|(key, _)| key))
@@ -116,13 +117,15 @@ impl WatchedServices {
         for ((peer, service), reported) in &self.0 {
             let Some(member) = ledger.roster().member(*peer) else { continue };
             let host = member.info();
+            let key = DocumentKey { kind: DocumentKind::Host, name: host.name.clone() };
             let with = |documents| {
+                let document = Documents::get(documents, &key).and_then(Document::as_host);
                 let mut labels = host.labels.clone();
                 labels.extend(HostFacts::signed(documents, &host.name).labels.clone());
                 Protection::of(
                     ledger,
                     documents,
-                    &names.added_to(&labels, member),
+                    Ignored { document, labels: &names.added_to(&labels, member) },
                     service,
                     reported,
                 )

@@ -5,6 +5,7 @@ use node_net::identity::PeerKey;
 use protocol::{
     agent::{Agent, AgentConfig, Input, LocalPolicy, RaftStatus},
     document::{Selector, bundle::Source},
+    formats::report::SignedReport,
     ledger::{Ledger, documents::DocumentStore, outcome::Outcome},
     record::{
         self, Entry, Founding, Position, ProbeResult, Record, Trigger, WitnessReport,
@@ -14,7 +15,8 @@ use protocol::{
         trust_document::TrustDocument,
     },
     types::{
-        health_report::{CheckState, Report, SignedReport},
+        format::Format,
+        health_report::{CheckState, Report},
         id::{IncidentId, Labels, Name, PeerId, RaftId},
         operators::Trust,
         peer_info::{PeerInfo, Run},
@@ -193,7 +195,7 @@ impl Sample {
         for (place, mut peer) in
             (1..).zip(Vec::from_iter(members.map(|(_, one)| one.info().clone())))
         {
-            (peer.generation, peer.run.format) = (2, protocol::types::format::Format::NEWEST);
+            (peer.generation, peer.run.format) = (2, Format::NEWEST);
             peer.run.signature = key(place).sign(&peer.signed_start()).to_vec();
             self.commit(place, Record::PeerStarted { peer });
         }
@@ -357,9 +359,11 @@ impl Sample {
             sequence: self.index,
             checks: BTreeMap::from([(name("web-alive"), state)]),
             facts: BTreeMap::from([("kernel".to_owned(), "6.12".to_owned())]),
+            details: Default::default(),
         };
-        let signature = key(place).sign(&report.signed_bytes()).to_vec();
-        self.input(Input::ReportReceived(SignedReport { report, signature }));
+        self.input(Input::ReportReceived(SignedReport::new(report, Format::NEWEST, |bytes| {
+            key(place).sign(bytes)
+        })));
     }
 
     pub fn mesh_id(&self) -> [u8; 32] {

@@ -60,8 +60,11 @@ async fn outlook(daemon: &Daemon) -> Result<Outlook, String> {
     let host = &daemon.host;
     record_now(&host.changes, &host.facts).await?;
     let mut found = Box::pin(host.risks.now((&host.changes, &host.facts), &policy(daemon))).await?;
-    let labels = daemon.agent().context().labels();
-    found.risks.retain(|it| !is_dismissed(&labels, it));
+    {
+        let agent = daemon.agent();
+        let (context, labels) = (agent.context(), agent.context().labels());
+        found.risks.retain(|it| !is_dismissed(context.ignored(&agent.info().name, &labels), it));
+    }
     Ok(Outlook { risks: redacted(daemon, found.risks), ..found })
 }
 

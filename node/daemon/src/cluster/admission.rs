@@ -11,7 +11,7 @@ use protocol::{
     record::{Entry, Record},
     types::{
         peer_info::{PeerInfo, Run},
-        refusal::Refusal,
+        refusal::{Refusal, Violation},
     },
 };
 use std::{net::SocketAddr, time::Duration};
@@ -136,7 +136,7 @@ async fn admit(
             Record::PeerJoined { token: request.token, peer: info, vote: Some(request.vote) }
         };
         check_limits(&record)
-            .map_err(|why| Turned::Away(Refusal::NotAllowed { by, why: why.to_string() }))?;
+            .map_err(|why| Turned::Away(Refusal::NotAllowed { by, why: Violation::of(why) }))?;
         let entry = Entry { at, by: daemon.me, term, record };
         let proposed = daemon.log.consensus.propose(entry).await;
         let (_, outcome) = proposed.map_err(|error| Turned::Later(error.to_string()))?;

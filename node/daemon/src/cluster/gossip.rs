@@ -22,9 +22,8 @@ use node_agent::{clock::Clock, shared_agent::SharedAgent};
 use node_net::{Book, Net};
 use node_setup::pinned_trust::PinnedTrust;
 use protocol::{
-    agent::Input,
-    ledger::gossip_core::SMALL_MESH_MAX,
-    types::{health_report::SignedReport, id::PeerId},
+    agent::Input, formats::report::SignedReport, ledger::gossip_core::SMALL_MESH_MAX,
+    types::id::PeerId,
 };
 use protocol_gossip::pace::{Beat, LARGE, QUIET_CYCLE, Situation, TICK};
 use std::{

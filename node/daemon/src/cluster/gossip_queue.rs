@@ -3,7 +3,7 @@
 use chitchat::Chitchat;
 use data_encoding::BASE64;
 use parking_lot::Mutex;
-use protocol::types::{health_report::SignedReport, id::PeerId};
+use protocol::{formats::report::SignedReport, types::id::PeerId};
 use std::sync::{
     Arc,
     atomic::{AtomicU64, Ordering},

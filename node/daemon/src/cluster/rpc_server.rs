@@ -22,11 +22,9 @@ use node_api::{
 use node_net::JoinBinding;
 use protocol::{
     agent::Input,
+    formats::report::SignedReport,
     record::Entry,
-    types::{
-        health_report::SignedReport,
-        id::{IncidentId, PeerId},
-    },
+    types::id::{IncidentId, PeerId},
 };
 
 /// Answers one request of a `Forward` stream. The leader also uses it for its own requests.

@@ -91,8 +91,8 @@ pub(crate) async fn add_to_report(
     command: &Command,
     report: &mut AttemptReport,
 ) {
-    let unit =
-        cause::unit_referred_to(&report.output).filter(|_| report.outcome == Outcome::Failed);
+    let unit = cause::unit_referred_to(&report.output)
+        .filter(|_| report.outcome.for_runbook() == Outcome::Failed);
     // Output is not signed, so it must not choose the journal that leaves this host.
     let is_named = |unit: &&str| {
         let short = unit.trim_end_matches(".service");

@@ -19,7 +19,8 @@ use node_setup::{
 };
 use protocol::{
     codec,
-    ledger::{Ledger, cover::FORMAT_OF_COVER},
+    formats::cover::FORMAT_OF_COVER,
+    ledger::Ledger,
     record::trust_document::TrustChain,
     types::{format::Format, time::Timestamp},
 };

@@ -19,7 +19,8 @@ use protocol::{
     document::{
         Argument, HttpCall, careful_steps::start_program, command::Command, privileges::StepSecrets,
     },
-    record::{attempt_report::AttemptReport, declined::Declined},
+    formats::attempts::Declined,
+    record::attempt_report::AttemptReport,
     service::ServiceStep,
     types::{id::Name, outcome::Outcome, refusal::Refusal},
 };
@@ -42,7 +43,7 @@ pub(crate) async fn execute(daemon: &Daemon, mut order: WorkOrder) -> Option<Inp
         None => refused("an undo was running on this host".to_owned()),
     };
     // The check that verifies the step must not use facts from before it.
-    if Declined::parse(&report.output).is_some() {
+    if Declined::of(&report).is_some() {
         daemon.host.facts.refresh();
     } else {
         daemon.host.facts.forget();

@@ -1,6 +1,6 @@
 //! Why a step of `hearten repair` has not succeeded.
 
-use protocol::{record::declined::Declined, types::outcome::Outcome};
+use protocol::{formats::attempts::Declined, types::outcome::Outcome};
 use std::fmt::Display;
 
 #[derive(Debug)]
@@ -24,7 +24,7 @@ impl StepError {
     pub(crate) fn into_report(self) -> (Outcome, String) {
         match self {
             Self::Declined { reason, log } => {
-                (Outcome::Failed, Declined { reason: &reason, log: log.as_deref() }.to_string())
+                (Outcome::Declined, Declined { reason: &reason, log: log.as_deref() }.output())
             }
             Self::Failed(why) => (Outcome::Failed, why),
             Self::Unfinished(outcome, why) => (outcome, why),

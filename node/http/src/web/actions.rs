@@ -17,10 +17,11 @@ use protocol::{
     agent::Agent,
     codec,
     document::{Selector, signatures::OperatorSignature},
+    formats::orders,
     record::{
         check_request::{CheckRequest, SignedCheckRequest},
         log_request::{LogRequest, SignedLogRequest},
-        operator_command::{Action, Order, SignedOrder, with_change},
+        operator_command::{Action, Approval, Order, SignedOrder},
     },
     types::{
         id::{IncidentId, Name, PeerId},
@@ -81,7 +82,7 @@ pub(super) async fn prepare(shared: State<Arc<Shared>>, body: Body) -> Answer {
         mesh,
         nonce: rand::random(),
         expires: at.plus(VALID_FOR),
-        action: action(&agent, at, &form)?,
+        action: orders::written_for(action(&agent, at, &form)?, agent.ledger().format()),
     };
     Ok(to_sign(&codec::encode(&order), &order.signed_bytes()))
 }
@@ -105,17 +106,15 @@ fn action(agent: &Agent, at: Timestamp, form: &Parameters) -> Result<Action, Api
             let known = known.and_then(|one| Some((one.plan.as_ref()?.name.clone(), one.peer)));
             let (runbook, peer) =
                 known.ok_or_else(|| Failure::from(Refusal::NothingToApprove { incident }))?;
-            Action::ApproveRequest {
+            Action::ApproveStep(Approval {
                 incident,
                 runbook,
                 host: ledger.roster().name(peer),
                 step: form.required("step", str::parse)?,
                 until: form.required("until", Timestamp::from_rfc3339)?,
-                reason: match form.text("change") {
-                    "" => String::new(),
-                    digest => with_change(digest, ""),
-                },
-            }
+                reason: String::new(),
+                change: Some(form.text("change").to_owned()).filter(|it| !it.is_empty()),
+            })
         }
         "deny" => Action::Deny { incident: incident()?, reason: reason()? },
         "acknowledge" => Action::Acknowledge { incident: incident()? },

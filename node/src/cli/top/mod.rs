@@ -240,8 +240,11 @@ impl Top<'_> {
                 return Err(Failure::new(Exit::Conflict, message));
             }
             ('a', Some((_, place))) => {
-                let (step, action) =
-                    super::operator_commands::approval(&self.incidents[place], String::new())?;
+                let (step, action) = super::operator_commands::approval(
+                    &self.incidents[place],
+                    String::new(),
+                    None,
+                )?;
                 let does = table::text(&self.incidents[place].next.as_ref().map(|next| &next.does));
                 (format!("Approve {step}? It {does}"), action)
             }

@@ -23,6 +23,8 @@ table! {
     address: IP, example = "10.0.0.5";
     /// Anything that helps your colleagues.
     description: TEXT, example = "primary database, rack 7";
+    /// The services, sites and checks that it doesn't watch. `hearten ignore` writes this key.
+    ignore: Value::List(&TEXT, 256), since = 10, example = "[\"cron.service\"]";
     /// The repairs of its services that need no further approval.
     approve_always: Value::Tables(&APPROVE_ALWAYS, 64), since = 9, example = "[{ service = \"shop.service\", repair = \"restart\" }]";
 }
@@ -37,6 +39,7 @@ fn host(reader: &mut Reader<'_, '_>) -> Option<Host> {
         labels: labels(reader),
         address: reader.text("address").and_then(|address| address.parse().ok()),
         description: reader.string("description"),
+        ignore: reader.texts("ignore").into_iter().map(str::to_owned).collect(),
         standing_approvals: standing_approvals?,
     })
 }

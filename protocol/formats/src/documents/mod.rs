@@ -140,6 +140,7 @@ impl Fingerprint {
                 labels,
                 address,
                 description,
+                ignore: Vec::new(),
                 standing_approvals: Vec::new(),
             }),
             Stored::Secret { name, recipients } => {

@@ -105,8 +105,11 @@ pub fn without_marks(mut runbook: today::Runbook) -> today::Runbook {
 /// Takes the written defaults from `written`, for the values that came from it. A ladder's plan has the steps of
 /// several runbooks.
 pub fn take_marks(plan: &mut today::Runbook, written: &today::Runbook) {
-    if plan.name == written.name && written.repeat == Some(Repeat::default()) {
-        plan.repeat = plan.repeat.or(written.repeat);
+    if plan.name == written.name
+        && written.repeat == Some(Repeat::default())
+        && marked_repeat(plan).within == Repeat::default().within
+    {
+        plan.repeat = written.repeat;
     }
     for step in &mut plan.steps {
         let runbook = step.level.as_ref().map_or(&plan.name, |level| &level.runbook);

@@ -12,8 +12,8 @@ use protocol_documents::SilencePolicy;
 use protocol_records::alert_silence::AlertSilence;
 use protocol_types::{
     id::{Name, PeerId},
-    refusal::Refusal,
-    time::{Timestamp, format_span},
+    refusal::{Prohibition, Refusal},
+    time::Timestamp,
 };
 use std::time::Duration;
 
@@ -49,24 +49,17 @@ pub(crate) fn create_silence(
     let checked = if let Some(name) = named
         && excluded().any(|(_, host)| host.info().name.as_str() == name)
     {
-        Err(format!(
-            "the [mesh] document allows no silences for {name}: use `hearten maintenance start`"
-        ))
+        Err(Prohibition::ExcludedHost { host: name.to_owned() })
     } else if ends_at <= starts_at {
-        Err("the end of a silence must be in the future, and after its start".to_owned())
+        Err(Prohibition::SilenceIsOver)
     } else if starts_at.since(at) > STARTS_WITHIN {
-        Err(format!("a silence must start within {}", format_span(STARTS_WITHIN)))
+        Err(Prohibition::LateSilence { within: STARTS_WITHIN })
     } else if ends_at.since(starts_at) > longest {
-        let longest = format_span(longest);
-        Err(format!(
-            "a silence can last at most {longest}: shorten it, or use `hearten maintenance start`"
-        ))
+        Err(Prohibition::LongSilence { longest })
     } else if ledger.silences.values().filter(|stored| is_kept(stored)).count() >= SILENCES_MAX {
-        Err(format!(
-            "there are {SILENCES_MAX} silences, including those that ended within a day: use `hearten maintenance start`"
-        ))
+        Err(Prohibition::TooManySilences { most: SILENCES_MAX })
     } else {
-        silence.check().map_err(|error| error.to_string())
+        silence.check().map_err(Prohibition::of)
     };
     checked.map_err(|why| Refusal::Forbidden { why })?;
     ledger.silences.retain(|_, stored| is_kept(stored));
@@ -137,9 +130,7 @@ pub(crate) fn end_forbidden_silences(ledger: &mut Ledger, at: Timestamp) {
 fn silence_policy_for(ledger: &Ledger, peer: PeerId) -> Result<SilencePolicy, Refusal> {
     let host = &ledger.roster.known(peer)?.info().name;
     let policy = ledger.settings().silences.clone().filter(|policy| policy.via.contains(host));
-    policy.ok_or_else(|| Refusal::Forbidden {
-            why: format!("{host} may not accept silences: an operator can allow it with `silences` in the [mesh] document, see `hearten help silences`"),
-        })
+    policy.ok_or_else(|| Refusal::Forbidden { why: Prohibition::NoSilences { host: host.clone() } })
 }
 
 fn audit_silence(

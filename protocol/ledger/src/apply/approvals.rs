@@ -203,7 +203,7 @@ pub(super) fn approve_shared(
 ) -> Outcome {
     let shared = ledger
         .undo_up_to(last, context.at)
-        .filter(|it| Some(it.edit) == order.order.action.shared_edit());
+        .filter(|it| Some(it.edit) == protocol_formats::orders::shared_edit(&order.order.action));
     let why = "it does not ask about this change; look at the incident again".to_owned();
     let mut questions = Vec::new();
     for incident in shared.ok_or(Refusal::WrongState { incident: last, why })?.incidents() {

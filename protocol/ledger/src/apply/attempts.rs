@@ -13,7 +13,7 @@ use protocol_types::{
     id::IncidentId,
     outcome::{Outcome, Part},
     peer_info::PeerInfo,
-    refusal::Refusal,
+    refusal::{Refusal, Violation},
     time::Timestamp,
 };
 
@@ -43,7 +43,7 @@ impl IncidentStore {
             return Err(Refusal::WrongState { incident: id, why });
         };
         if attempt.worker != context.by {
-            let why = "only the worker of an attempt can report its outcome".to_owned();
+            let why = Violation::NotWorker;
             return Err(Refusal::NotAllowed { by: context.by, why });
         }
         if attempt.report.is_some() {
@@ -63,10 +63,10 @@ impl IncidentStore {
                 Some(Refusal::UnknownOutcome { attempt, .. }) if attempt == number
             );
         if !over && (!given_up || asked) {
-            finish_attempt(incident, (step, part), report.outcome, context.at);
+            finish_attempt(incident, (step, part), report.outcome.for_runbook(), context.at);
         }
         if report.outcome != Outcome::Refused {
-            self.remember(id, part, context.at, report.outcome);
+            self.remember(id, part, context.at, report.outcome.for_runbook());
         }
         self.keep_output(id, number);
         Ok(Effect::Done)
@@ -163,7 +163,7 @@ impl IncidentStore {
             }
             self.last_repair_at.extend(incident.cooldown_key().map(|key| (key, at)));
             let came_to_nothing = match outcome {
-                Outcome::Failed | Outcome::TimedOut | Outcome::Unknown => {
+                Outcome::Failed | Outcome::Declined | Outcome::TimedOut | Outcome::Unknown => {
                     // A step that will be retried has not failed for good.
                     incident.not_before.is_none()
                 }

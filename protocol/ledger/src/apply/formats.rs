@@ -3,13 +3,16 @@
 use crate::{Ledger, documents::before_marks::mark_written_values};
 use protocol_documents::{Runbook, Step, runbook::TIME_TO_RECOVER};
 use protocol_records::{Record, Trigger, proposal::Proposal};
-use protocol_types::feature::Feature;
 use protocol_types::{
     fault_injection::{self, InjectedBug},
     format::Format,
     outcome::Outcome,
     refusal::Refusal,
     schedule::{Schedule, older_formats},
+};
+use protocol_types::{
+    feature::Feature,
+    refusal::{Prohibition, Violation},
 };
 use std::time::Duration;
 
@@ -27,8 +30,9 @@ impl Ledger {
     /// Refuses what not all hosts of the mesh understand yet.
     pub(crate) fn check_feature(&self, feature: Feature) -> Result<(), Refusal> {
         let format = self.format;
-        let why = || format!("the mesh still uses format {format}: upgrade all hosts first");
-        self.has(feature).then_some(()).ok_or_else(|| Refusal::Forbidden { why: why() })
+        self.has(feature)
+            .then_some(())
+            .ok_or(Refusal::Forbidden { why: Prohibition::OldFormat { format } })
     }
 
     /// Refuses a schedule for which an older leader in the mesh would find no deadline.
@@ -93,7 +97,9 @@ impl Ledger {
         let has_later_action = matches!(record, Record::Ordered { order } if order.order.action.is_later())
             || matches!(record, Record::Proposed { proposal }
                 if matches!(&**proposal, Proposal::Order(order) if order.order.action.is_later()));
-        if has_later_action {
+        if protocol_formats::needs_real_types(record) {
+            self.check_feature(Feature::RealTypes)
+        } else if has_later_action {
             self.check_feature(Feature::FleetCommands)
         } else if let Record::HostPaused { .. } = record {
             self.check_local_pause()
@@ -115,10 +121,11 @@ pub(crate) fn check_format(ledger: &Ledger, record: &Record) -> Result<(), Refus
     | Record::PeerReplaced { peer, .. } = record
         && peer.run.format < ledger.format
     {
-        let why = format!(
-            "the mesh uses format {}, but {} only supports format {}: install the version of the other hosts",
-            ledger.format, peer.name, peer.run.format
-        );
+        let why = Violation::OldRelease {
+            mesh: ledger.format,
+            host: peer.name.clone(),
+            own: peer.run.format,
+        };
         return Err(Refusal::NotAllowed { by: peer.id, why });
     }
     Ok(())

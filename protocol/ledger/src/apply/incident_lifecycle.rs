@@ -18,7 +18,7 @@ use crate::{
 };
 use protocol_documents::{Probe, Runbook, Step};
 use protocol_records::{Trigger, attempt_report::EvidenceSummary};
-use protocol_types::feature::Feature;
+use protocol_types::{feature::Feature, refusal::Violation};
 use protocol_types::{
     id::{IncidentId, PeerId},
     incident_state::IncidentState,
@@ -68,11 +68,11 @@ impl IncidentStore {
             return Err(Refusal::IncidentOver { incident: id });
         }
         if context.by != incident.evidence_taker() || evidence.taken_by != context.by {
-            let why = "only the host that collects the evidence can report it".to_owned();
+            let why = Violation::NotEvidenceTaker;
             return Err(Refusal::NotAllowed { by: context.by, why });
         }
         if evidence.keepers.len() > CANDIDATES_MAX {
-            let why = format!("evidence can be kept on at most {CANDIDATES_MAX} hosts");
+            let why = Violation::TooManyKeepers { most: CANDIDATES_MAX };
             return Err(Refusal::NotAllowed { by: context.by, why });
         }
         if incident.evidence.is_some() {

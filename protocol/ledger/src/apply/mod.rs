@@ -32,7 +32,7 @@ use protocol_records::{Author, Entry, Position, Record, Trigger, token::TokenId}
 use protocol_types::{
     fault_injection::{self, InjectedBug},
     id::Name,
-    refusal::Refusal,
+    refusal::{Refusal, Violation},
     time::Timestamp,
 };
 
@@ -55,7 +55,7 @@ impl Ledger {
         let is_outdated =
             clock_correction::rules::is_from_before_correction(self, position, entry.at);
         if is_outdated && record.author() == Author::Leader {
-            let why = "it was decided before the time of the log was corrected".to_owned();
+            let why = Violation::BeforeCorrection;
             return Err(Refusal::NotAllowed { by: entry.by, why });
         }
         // The log's time does not follow the clock of a proposer back.
@@ -128,8 +128,8 @@ impl Ledger {
             // This incident is opened by the result of a notification, and never by a record of its
             // own.
             Record::Opened { trigger: Trigger::NotifierFailed { .. }, .. } => {
-                let why = "only a failed notification opens an incident about a notifier";
-                Err(Refusal::NotAllowed { by: context.by, why: why.to_owned() })
+                let why = Violation::NotifierIncident;
+                Err(Refusal::NotAllowed { by: context.by, why })
             }
             Record::Opened { peer, trigger } => {
                 incident_lifecycle::open(self, context, *peer, trigger)

@@ -10,11 +10,15 @@ use crate::{
     package_holds, pauses, renames, shared_undos, storm_brake,
 };
 use protocol_documents::Selector;
+use protocol_formats::orders;
 use protocol_records::{
     Trigger,
-    operator_command::{Action, SignedOrder},
+    operator_command::{Action, Approval, SignedOrder},
 };
-use protocol_types::feature::Feature;
+use protocol_types::{
+    feature::Feature,
+    refusal::{Prohibition, Violation},
+};
 use protocol_types::{
     id::{IncidentId, Name, PeerId},
     operators::Scope,
@@ -53,7 +57,7 @@ pub(crate) fn order(ledger: &mut Ledger, context: &Context, signed: &SignedOrder
             mesh.first_browser_of(&signer.name).map_or(signer.name.clone(), Name::to_string);
     }
     if signer.is_browser && order.expires.since(context.at) > BROWSER_ORDER_LIFETIME {
-        let why = "an action from a browser must expire within ten minutes".to_owned();
+        let why = Violation::LongBrowserOrder;
         return Err(Refusal::NotAllowed { by: context.by, why });
     }
     let effect = carry_out(ledger, context, signed, &signer)?;
@@ -73,9 +77,9 @@ pub(crate) fn scope_of(ledger: &Ledger, action: &Action) -> Scope {
         peers.iter().map(host).reduce(Scope::union).unwrap_or_else(|| selector.scope())
     };
     let window = |name| ledger.windows.get(name).map(|one| hosts(&one.peers, &one.selector));
-    if let Action::ApproveRequest { incident, .. } = action
-        && action.shared_edit().is_some()
-        && let Some(shared) = ledger.undo_up_to(*incident, ledger.last_at)
+    if let Some(approval) = orders::approval(action)
+        && approval.shared_edit().is_some()
+        && let Some(shared) = ledger.undo_up_to(approval.incident, ledger.last_at)
     {
         let all = shared.incidents().map(|it| ledger.scope_of_incident(it.id));
         return all.reduce(Scope::union).unwrap_or(Scope::MESH);
@@ -84,6 +88,7 @@ pub(crate) fn scope_of(ledger: &Ledger, action: &Action) -> Scope {
         Action::Close { incident, .. }
         | Action::Approve { incident }
         | Action::ApproveRequest { incident, .. }
+        | Action::ApproveStep(Approval { incident, .. })
         | Action::Deny { incident, .. }
         | Action::ReadEvidence { incident, .. }
         | Action::Acknowledge { incident } => {
@@ -114,6 +119,8 @@ pub(crate) fn scope_of(ledger: &Ledger, action: &Action) -> Scope {
         | Action::Unfreeze
         | Action::AllowRemote { .. }
         | Action::RenameHost { .. }
+        | Action::ExtendHold { .. }
+        | Action::LiftHold { .. }
         | Action::EndAlert { .. } => None,
     };
     scope.unwrap_or(Scope::MESH)
@@ -152,23 +159,12 @@ fn carry_out(
         Action::Approve { incident } => {
             ledger.incidents.approve(context, *incident, operator, signed)
         }
-        Action::ApproveRequest { incident, runbook, host, step, until, reason } => {
+        action @ (Action::ApproveRequest { reason, .. }
+        | Action::ApproveStep(Approval { reason, .. })) => {
             bounded(reason)?;
-            let seen = ApprovalRequest { step: *step, until: *until };
-            let known = ledger.incidents.known(*incident)?;
-            if known.asked != Some(seen)
-                || known.plan.as_ref().is_none_or(|plan| plan.name != *runbook)
-                || ledger.roster.name(known.peer) != *host
-            {
-                let why = "this request is no longer open; look at the incident again".to_owned();
-                return Err(Refusal::WrongState { incident: *incident, why });
-            }
-            if signed.order.action.shared_edit().is_some()
-                && ledger.undo_question(*incident).is_some()
-            {
-                return approvals::approve_shared(ledger, context, *incident, operator, signed);
-            }
-            ledger.incidents.approve(context, *incident, operator, signed)
+            let approval = orders::approval(action).unwrap_or_else(|| unreachable!("it is one"));
+            bounded(approval.change.as_deref().unwrap_or_default())?;
+            approve(ledger, context, approval, (operator, signed))
         }
         Action::Deny { incident, reason } => {
             let reason = bounded(reason)?;
@@ -178,10 +174,23 @@ fn carry_out(
         Action::Acknowledge { incident } => {
             ledger.incidents.acknowledge(context, *incident, operator)
         }
+        Action::ExtendHold { hold, until, reason } => {
+            bounded(reason)?;
+            let unknown = || Refusal::UnknownMaintenance { name: orders::name_of_hold(*hold) };
+            package_holds::rules::extend(ledger, *hold, *until).ok_or_else(unknown)
+        }
+        Action::LiftHold { hold } => {
+            let unknown = || Refusal::UnknownMaintenance { name: orders::name_of_hold(*hold) };
+            package_holds::rules::lift(ledger, *hold, context.at).ok_or_else(unknown)
+        }
         Action::StartMaintenance { name, peers, selector, until, .. }
-            if peers.is_empty() && package_holds::rules::is_extension(ledger, selector) =>
+            if peers.is_empty()
+                && ledger.has(Feature::LastingGuards)
+                && *selector == orders::extension() =>
         {
-            package_holds::rules::extend(ledger, name, *until)
+            orders::hold_named(name.as_str())
+                .and_then(|hold| package_holds::rules::extend(ledger, hold, *until))
+                .ok_or_else(|| Refusal::UnknownMaintenance { name: name.clone() })
         }
         Action::StartMaintenance { name, peers, selector, until, reason } => {
             let window = MaintenanceWindow {
@@ -200,8 +209,9 @@ fn carry_out(
             None if alert_silences::apply::end_silence(ledger, name, context.at) => {
                 Ok(Effect::Done)
             }
-            None if package_holds::rules::lift(ledger, name, context.at) => Ok(Effect::Done),
-            None => Err(Refusal::UnknownMaintenance { name: name.clone() }),
+            None => orders::hold_named(name.as_str())
+                .and_then(|hold| package_holds::rules::lift(ledger, hold, context.at))
+                .ok_or_else(|| Refusal::UnknownMaintenance { name: name.clone() }),
         },
         Action::RunRunbook { runbook, peer, reason } => {
             let reason = bounded(reason)?;
@@ -229,9 +239,32 @@ fn carry_out(
     }
 }
 
+fn approve(
+    ledger: &mut Ledger,
+    context: &Context,
+    approval: Approval,
+    (operator, signed): (&Signer, &SignedOrder),
+) -> Outcome {
+    let is_shared = approval.shared_edit().is_some();
+    let Approval { incident, runbook, host, step, until, .. } = approval;
+    let seen = ApprovalRequest { step: step, until: until };
+    let known = ledger.incidents.known(incident)?;
+    if known.asked != Some(seen)
+        || known.plan.as_ref().is_none_or(|plan| plan.name != runbook)
+        || ledger.roster.name(known.peer) != host
+    {
+        let why = "this request is no longer open; look at the incident again".to_owned();
+        return Err(Refusal::WrongState { incident: incident, why });
+    }
+    if is_shared && ledger.undo_question(incident).is_some() {
+        return approvals::approve_shared(ledger, context, incident, operator, signed);
+    }
+    ledger.incidents.approve(context, incident, operator, signed)
+}
+
 fn allow_remote(ledger: &mut Ledger, operator: &Name, is_allowed: bool) -> Outcome {
     if !ledger.mesh.as_ref().is_some_and(|mesh| mesh.operators().operators.contains_key(operator)) {
-        let why = format!("there is no operator \"{operator}\": see `hearten operator list`");
+        let why = Prohibition::UnknownOperator { name: operator.clone() };
         return Err(Refusal::Forbidden { why });
     }
     if is_allowed {

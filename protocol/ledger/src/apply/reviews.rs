@@ -14,7 +14,7 @@ use protocol_records::{
 };
 use protocol_types::{
     operators::{Risk, Role, Scope},
-    refusal::Refusal,
+    refusal::{Prohibition, Refusal},
     time::Timestamp,
 };
 
@@ -138,9 +138,8 @@ pub(crate) fn reject(ledger: &mut Ledger, id: &str, signer: &Signer, reason: Str
     };
     // Otherwise, a thief could prevent that the stolen key is removed.
     if open.proposal.risk() == Risk::Trust && open.by != signer.key {
-        let why =
-            "only its proposer can withdraw a change of trust: leave it unsigned, and it expires";
-        return Err(Refusal::Forbidden { why: why.to_owned() });
+        let why = Prohibition::NotProposer;
+        return Err(Refusal::Forbidden { why });
     }
     open.rejected = Some((signer.name.clone(), reason));
     Ok(Effect::Done)
@@ -177,9 +176,9 @@ pub(crate) fn check_not_suspended(
                 && ledger.check_open(open, at).is_ok()
         });
     revocation.map_or(Ok(()), |open| {
-            let why = format!("an admin wants to revoke this key, so it can't sign documents: see `hearten review {}`", open.proposal.id());
-            Err(Refusal::Forbidden { why })
-        })
+        let why = Prohibition::SuspendedKey { proposal: open.proposal.id() };
+        Err(Refusal::Forbidden { why })
+    })
 }
 
 /// Forgets the proposal of a change that has been made.

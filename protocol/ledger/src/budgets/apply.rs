@@ -14,7 +14,11 @@ use protocol_records::{
     Trigger,
     budget::{BudgetRequest, Journal},
 };
-use protocol_types::{id::IncidentId, incident_state::IncidentState, refusal::Refusal};
+use protocol_types::{
+    id::IncidentId,
+    incident_state::IncidentState,
+    refusal::{Refusal, Violation},
+};
 
 pub(crate) fn grant_budget(
     ledger: &mut Ledger,
@@ -119,10 +123,10 @@ pub(crate) fn merge(
     Ok(Effect::Opened(id))
 }
 
-fn check_fits(journal: &Journal, reserved: &Incident) -> Result<(), String> {
-    check_journal(journal).map_err(|error| error.to_string())?;
+fn check_fits(journal: &Journal, reserved: &Incident) -> Result<(), Violation> {
+    check_journal(journal).map_err(Violation::of)?;
     let fits = (1..=reserved.local_steps().count()).contains(&journal.reports.len())
         && reserved.plan.as_ref().is_some_and(|plan| plan.answers(journal.verdict))
         && journal.evidence.as_ref().is_none_or(|evidence| evidence.taken_by == reserved.peer);
-    if fits { Ok(()) } else { Err("the journal does not match its budget".to_owned()) }
+    if fits { Ok(()) } else { Err(Violation::OtherJournal) }
 }

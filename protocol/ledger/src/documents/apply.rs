@@ -20,10 +20,13 @@ use protocol_documents::{
     validate::parse_bundle_in,
 };
 use protocol_formats::documents::{Fingerprint, check_size};
-use protocol_types::feature::Feature;
 use protocol_types::{
     document_key::{DocumentKey, DocumentKind},
     refusal::Refusal,
+};
+use protocol_types::{
+    feature::Feature,
+    refusal::{DocumentFault, Prohibition},
 };
 use std::collections::BTreeMap;
 
@@ -76,12 +79,12 @@ pub(crate) fn check_revision(ledger: &Ledger, bundle: &Bundle) -> Result<Draft, 
         return Err(Refusal::RevisionConflict { base: number.saturating_sub(1), current });
     }
     if host_index::abridge(&bundle.sources).iter().any(|source| Abridged::is_one(&source.text)) {
-        let problem = "the recipients of a secret are left out: run `hearten secret set` again";
-        return Err(Refusal::InvalidDocuments { problem: problem.to_owned() });
+        let problem = DocumentFault::AbridgedSecret;
+        return Err(Refusal::InvalidDocuments { problem });
     }
     let draft = ledger
         .draft(bundle)
-        .map_err(|problems| Refusal::InvalidDocuments { problem: problems.to_string() })?;
+        .map_err(|problems| Refusal::InvalidDocuments { problem: DocumentFault::of(problems) })?;
     let Draft { documents, fingerprints, changes } = &draft;
     ledger.roster.agentless_hosts_are_free(documents)?;
     canary::check_canary(ledger, bundle, &draft)?;
@@ -95,9 +98,11 @@ pub(crate) fn check_revision(ledger: &Ledger, bundle: &Bundle) -> Result<Draft, 
             .filter_map(|all| all.get(key))
         {
             let forbidden = |why: &dyn std::fmt::Display| Refusal::Forbidden {
-                why: format!(
-                    "{key} is not limited to {scope}, because {why}: ask an author of the whole mesh to apply it"
-                ),
+                why: Prohibition::WideDocument {
+                    key: key.clone(),
+                    scope: scope.clone(),
+                    because: why.to_string(),
+                },
             };
             document.check_scope(scope).map_err(|why| forbidden(&why))?;
             document.check_trigger_scope(scope, documents).map_err(|why| forbidden(&why))?;
@@ -107,8 +112,8 @@ pub(crate) fn check_revision(ledger: &Ledger, bundle: &Bundle) -> Result<Draft, 
     let has_right_index = Index::is_right(&valid, changes, bundle);
     valid.change(number, changes, bundle.files_hash());
     if valid.hash() != bundle.valid || !has_right_index {
-        let problem = "the signed list of valid documents is not that of this mesh: apply the documents from another host, because this one may be compromised";
-        return Err(Refusal::InvalidDocuments { problem: problem.to_owned() });
+        let problem = DocumentFault::OtherList;
+        return Err(Refusal::InvalidDocuments { problem });
     }
     Ok(draft)
 }

@@ -71,7 +71,7 @@ impl Attempt {
     /// `None` while the attempt may still act, and `Unknown` if it was given up.
     pub fn outcome(&self) -> Option<Outcome> {
         match (&self.report, self.ended_at) {
-            (Some(report), _) => Some(report.outcome),
+            (Some(report), _) => Some(report.outcome.for_runbook()),
             (None, Some(_)) => Some(Outcome::Unknown),
             (None, None) => None,
         }

@@ -33,9 +33,8 @@ pub struct PackageHold {
 }
 
 impl PackageHold {
-    /// Orders have no action for a hold. So it ends like a maintenance of this name.
     pub fn name(&self) -> String {
-        format!("package-hold-{}", self.number)
+        protocol_formats::orders::name_of_hold(self.number).to_string()
     }
 }
 

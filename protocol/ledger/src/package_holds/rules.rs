@@ -7,16 +7,13 @@ use crate::{
     incident::NotificationKind,
     outcome::{Context, Effect, Outcome},
 };
-use protocol_documents::{Selector, spec::guard::Guard};
+use protocol_documents::spec::guard::Guard;
 use protocol_records::updates::{
     BadPackages, HoldReview, HoldStage, TRIALS_MAX, Trials, UpdateProgress,
 };
-use protocol_types::feature::Feature;
+use protocol_types::{feature::Feature, refusal::Violation};
 use protocol_types::{
-    id::{IncidentId, Name},
-    refusal::Refusal,
-    shared_change::is_plain_package,
-    time::Timestamp,
+    id::IncidentId, refusal::Refusal, shared_change::is_plain_package, time::Timestamp,
 };
 use std::time::Duration;
 
@@ -107,39 +104,26 @@ pub(crate) fn review_active_holds(ledger: &mut Ledger) {
     }
 }
 
-/// The hold of this name, if it is in effect.
-fn active<'a>(ledger: &'a mut Ledger, name: &Name) -> Option<&'a mut PackageHold> {
-    let number = ledger.package_holds(ledger.last_at).find(|it| it.name() == name.as_str())?.number;
+/// The hold with this number, if it is in effect.
+fn active(ledger: &mut Ledger, number: u64) -> Option<&mut PackageHold> {
+    ledger.package_holds(ledger.last_at).find(|it| it.number == number)?;
     ledger.hold_store.holds.iter_mut().find(|it| it.number == number)
 }
 
-/// Returns whether a hold had this name.
-pub(crate) fn lift(ledger: &mut Ledger, name: &Name, at: Timestamp) -> bool {
-    let Some(hold) = active(ledger, name) else { return false };
-    hold.until = at;
-    let number = hold.number;
+/// `None` if no such hold is in effect.
+pub(crate) fn lift(ledger: &mut Ledger, number: u64, at: Timestamp) -> Option<Effect> {
+    active(ledger, number)?.until = at;
     ledger.hold_store.reviews.remove(&number);
-    true
+    Some(Effect::Done)
 }
 
-/// A maintenance with the name of a hold and this selector extends it. It is within no operator's scope.
-pub fn extension_selector() -> Selector {
-    Selector::of([("package hold".to_owned(), "extended".to_owned())])
-}
-
-pub(crate) fn is_extension(ledger: &Ledger, selector: &Selector) -> bool {
-    ledger.has(Feature::LastingGuards) && *selector == extension_selector()
-}
-
-pub(crate) fn extend(ledger: &mut Ledger, name: &Name, until: Timestamp) -> Outcome {
-    let hold = active(ledger, name).ok_or(Refusal::UnknownMaintenance { name: name.clone() })?;
+/// `None` if no such hold is in effect.
+pub(crate) fn extend(ledger: &mut Ledger, number: u64, until: Timestamp) -> Option<Effect> {
+    let hold = active(ledger, number)?;
     hold.until = until.max(hold.until);
-    let number = hold.number;
-    ledger
-        .hold_store
-        .reviews
-        .insert(number, HoldReview { stage: HoldStage::Held, reminded_at: ledger.last_at });
-    Ok(Effect::Done)
+    let review = HoldReview { stage: HoldStage::Held, reminded_at: ledger.last_at };
+    ledger.hold_store.reviews.insert(number, review);
+    Some(Effect::Done)
 }
 
 pub(crate) fn record_progress(
@@ -147,12 +131,12 @@ pub(crate) fn record_progress(
     context: &Context,
     progress: &UpdateProgress,
 ) -> Outcome {
-    let refusal = |why: &str| Refusal::NotAllowed { by: context.by, why: why.to_owned() };
+    let refusal = |why| Refusal::NotAllowed { by: context.by, why };
     match progress.clone() {
         UpdateProgress { trial: Some((key, trial)), review: None } => {
             let trials = &mut ledger.trials;
             if trials.remove(&key).is_none() && trials.len() >= TRIALS_MAX {
-                return Err(refusal("there are too many trials"));
+                return Err(refusal(Violation::TooManyTrials));
             }
             trials.extend(trial.map(|it| (key, it)));
         }
@@ -164,12 +148,12 @@ pub(crate) fn record_progress(
                         || review.as_ref().is_some_and(|it| it.stage == HoldStage::Held))
             };
             if !ledger.package_holds(context.at).any(may_change) {
-                return Err(refusal("the hold has another end now"));
+                return Err(refusal(Violation::HoldHasChanged));
             }
             ledger.hold_store.reviews.remove(&number);
             ledger.hold_store.reviews.extend(review.map(|it| (number, it)));
         }
-        UpdateProgress { .. } => return Err(refusal("it must be about one trial or one hold")),
+        UpdateProgress { .. } => return Err(refusal(Violation::UnclearProgress)),
     }
     Ok(Effect::Done)
 }

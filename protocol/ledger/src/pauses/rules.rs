@@ -12,7 +12,10 @@ use protocol_records::{
     Trigger,
     pause::{Pause, PauseSource},
 };
-use protocol_types::feature::Feature;
+use protocol_types::{
+    feature::Feature,
+    refusal::{Prohibition, Violation},
+};
 use protocol_types::{
     id::PeerId,
     refusal::Refusal,
@@ -69,13 +72,13 @@ pub(crate) fn pause_host(
 ) -> Outcome {
     let not_allowed = |why| Refusal::NotAllowed { by: context.by, why };
     if context.by != peer {
-        return Err(not_allowed("a host can only pause itself".to_owned()));
+        return Err(not_allowed(Violation::ForeignPause));
     }
     if pause.source == PauseSource::Operator {
-        return Err(not_allowed("this pause needs the signature of an operator".to_owned()));
+        return Err(not_allowed(Violation::UnsignedPause));
     }
     ledger.roster.known(peer)?;
-    pause.validate().map_err(|why| not_allowed(why.to_string()))?;
+    pause.validate().map_err(|why| not_allowed(Violation::of(why)))?;
     let roster = &ledger.roster;
     ledger.pauses.retain(|peer, _| roster.member(*peer).is_some());
     let own = ledger.pauses.entry(peer).or_default();
@@ -130,7 +133,7 @@ pub(crate) fn pause_by_order(
     ledger.roster.known(peer)?;
     let pause =
         Pause { source: PauseSource::Operator, lasts, reason: reason.to_owned(), except: None };
-    pause.validate().map_err(|why| Refusal::Forbidden { why: why.to_string() })?;
+    pause.validate().map_err(|why| Refusal::Forbidden { why: Prohibition::of(why) })?;
     let (until, own) = (context.at.plus(lasts), ledger.pauses.entry(peer).or_default());
     // A pause needs fewer signatures than its end, so it never shortens another one.
     if lasts.is_zero() || own.by_source.get(&pause.source).is_none_or(|(_, end)| *end < until) {

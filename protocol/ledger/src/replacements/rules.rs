@@ -16,7 +16,7 @@ use protocol_types::{
     id::{IncidentId, Name, PeerId},
     operators::{Role, Scope},
     peer_info::PeerInfo,
-    refusal::Refusal,
+    refusal::{Prohibition, Refusal, Violation},
     time::Timestamp,
 };
 use std::collections::BTreeMap;
@@ -79,8 +79,8 @@ pub(crate) fn offer_replacement(
             && incident.joins_until(attempt).is_some()
     });
     if !is_entitled {
-        let why = "only the worker of a running step with `replaces_host` can create its token";
-        return Err(Refusal::NotAllowed { by: context.by, why: why.to_owned() });
+        let why = Violation::NotReplacing;
+        return Err(Refusal::NotAllowed { by: context.by, why });
     }
     let host = incident.latest_target();
     // A used token is remembered as long as its incident, so that its refusal can say so.
@@ -168,8 +168,6 @@ pub(crate) fn check_replacing_documents(
     if signed.signatures.iter().any(|one| trust.permits(&one.key, Role::Admin, &Scope::MESH)) {
         return Ok(());
     }
-    let why = format!(
-        "{key} has a step with `replaces_host`, so an admin has to sign it: `hearten operator list` shows whom to ask"
-    );
+    let why = Prohibition::ReplacesHost { key: key.clone() };
     Err(Refusal::Forbidden { why })
 }

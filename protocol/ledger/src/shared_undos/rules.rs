@@ -6,7 +6,7 @@ use crate::{
     incident::{Attempt, Incident},
     outcome::Context,
 };
-use protocol_records::declined::Declined;
+use protocol_formats::attempts::Declined;
 use protocol_types::{
     id::IncidentId,
     incident_state::IncidentState,
@@ -58,8 +58,7 @@ impl<'a> Asked<'a> {
     /// `None` if nothing is known yet, or if the host has declined.
     fn has_helped(self) -> Option<bool> {
         let attempt = self.attempt()?;
-        let has_declined =
-            attempt.report.as_ref().is_some_and(|it| Declined::parse(&it.output).is_some());
+        let has_declined = attempt.report.as_ref().and_then(Declined::of).is_some();
         let outcome = attempt.outcome().filter(|it| *it != Outcome::Refused && !has_declined);
         outcome.map(|it| it == Outcome::Succeeded)
     }

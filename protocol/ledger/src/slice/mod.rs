@@ -13,6 +13,7 @@ mod slicer;
 use crate::{Ledger, Outline, apply::formats};
 use item::{Item, Key, Part};
 use protocol_documents::Documents;
+use protocol_formats::documents::Fingerprint;
 use protocol_records::Position;
 use protocol_types::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -119,7 +120,17 @@ impl Slice {
             [&mut ledger.documents].into_iter().chain(&mut ledger.stable).zip(documents)
         {
             let fingerprints = std::mem::take(&mut store.fingerprints);
-            store.set(Arc::clone(documents), fingerprints);
+            // The documents of other hosts come and go with the member's own part.
+            let mut documents = Arc::clone(documents);
+            if !documents.keys().eq(fingerprints.keys()) {
+                let of = |key, stored: &Fingerprint| {
+                    documents.get(key).cloned().unwrap_or_else(|| stored.read())
+                };
+                documents = Arc::new(
+                    fingerprints.iter().map(|(key, it)| (key.clone(), of(key, it))).collect(),
+                );
+            }
+            store.set(documents, fingerprints);
         }
         ledger.outline = Some(Box::new(outline));
         self.advance(&mut ledger);

@@ -15,7 +15,7 @@ use protocol_types::{
     id::{IncidentId, PeerId},
     incident_state::IncidentState,
     member::MemberStatus,
-    refusal::Refusal,
+    refusal::{Refusal, Violation},
     time::Timestamp,
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -145,7 +145,7 @@ pub(crate) fn storm_is_due(
     silent: &[PeerId],
 ) -> Result<(), Refusal> {
     if peer != context.by {
-        let why = "the incident of a storm must name the leader that sees it".to_owned();
+        let why = Violation::ForeignStorm;
         return Err(Refusal::NotAllowed { by: context.by, why });
     }
     if let Some(incident) = ledger.brake.and_then(|brake| brake.incident) {

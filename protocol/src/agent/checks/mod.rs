@@ -24,7 +24,7 @@ use crate::{
         health_report::{CheckState, SUMMARY_BYTES_MAX, Verification},
         id::{IncidentId, Name},
         numbered::is_default,
-        report::{CheckDetails, ReportDetails},
+        report::CheckDetails,
         time::{Timestamp, format_span},
         verdict::Verdict,
     },
@@ -371,12 +371,9 @@ impl CheckScheduler {
         self.tracked.get(name).is_some_and(|tracked| tracked.details.is_starting)
     }
 
-    pub(super) fn report_details(&self) -> ReportDetails {
+    pub(super) fn details(&self) -> BTreeMap<Name, CheckDetails> {
         let set = self.tracked.iter().filter(|(_, tracked)| !is_default(&tracked.details));
-        ReportDetails {
-            checks: set.map(|(name, tracked)| (name.clone(), tracked.details.clone())).collect(),
-            ..Default::default()
-        }
+        set.map(|(name, tracked)| (name.clone(), tracked.details.clone())).collect()
     }
 
     /// Whether this host runs the check, but has no verdict yet.

@@ -35,7 +35,8 @@ impl Agent {
             });
             self.items.expand(&mut mine);
             let (ledger, labels) = (&self.context.ledger, self.context.labels());
-            mine.retain(|check| !ledger.ignores(&labels, &check.name, check));
+            let ignored = self.context.ignored(&self.context.info.name, &labels);
+            mine.retain(|check| !ledger.ignores(ignored, &check.name, check));
             removed = self.checks.set(mine.into_iter(), now.mono, self.context.info.id.bits());
             let documents = ledger.documents_for(self.context.info.id);
             removed |= self.checks.set_remedies(|check| super::dependencies::Remedies {

@@ -64,7 +64,11 @@ pub(super) fn open_failing_checks(
             let meant = meant.filter(|meant| {
                 meant.selector.fits(&member.labels)
                     && meant.from.is_none()
-                    && !context.ledger.ignores(&member.labels, check, meant)
+                    && !context.ledger.ignores(
+                        context.ignored(&member.info().name, &member.labels),
+                        check,
+                        meant,
+                    )
             });
             let known = meant.zip(report.checks.get(check));
             let trigger = known.and_then(|(meant, state)| {

@@ -88,9 +88,8 @@ fn cause_of_recovery(incident: &Incident, at: Timestamp) -> String {
         return if incident.has_notified() { "" } else { " by itself" }.to_owned();
     };
     if !incident.succeeded(last) {
-        let output = last.report.as_ref().map_or("", |report| &report.output);
         return match last.outcome() {
-            _ if why_declined(output).is_some() => String::new(),
+            _ if last.report.as_ref().and_then(why_declined).is_some() => String::new(),
             Some(Outcome::Unknown) => format!("; the outcome of step \"{step}\" is unknown"),
             Some(_) | None => format!(", but not because of step \"{step}\", which had failed"),
         };

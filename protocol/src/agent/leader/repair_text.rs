@@ -198,7 +198,7 @@ impl AgentContext {
         let step = incident.step(attempt.step).filter(|_| attempt.part == Part::Act)?;
         let output = attempt.report.as_ref().map_or("", |report| &report.output);
         let output = cause::redacted(incident, output);
-        if cause::why_declined(&output).is_some() {
+        if attempt.report.as_ref().and_then(cause::why_declined).is_some() {
             return None;
         }
         let lines = cause::lines(&output);
@@ -210,7 +210,7 @@ impl AgentContext {
             Outcome::Succeeded if incident.is_staged() => "succeeded".to_owned(),
             Outcome::Succeeded => "ran, but the problem remained".to_owned(),
             Outcome::Failed if is_repeated || !quotes => "failed".to_owned(),
-            Outcome::Failed => format!("failed ({})", why("without an output")),
+            Outcome::Failed | Outcome::Declined => format!("failed ({})", why("without an output")),
             Outcome::TimedOut => format!("took longer than {}", format_span(step.timeout)),
             Outcome::Refused => format!("was refused ({})", why("without a reason")),
             Outcome::Unknown => "has an unknown outcome".to_owned(),
@@ -230,8 +230,8 @@ fn last_declined(incident: &Incident) -> Option<(&Step, String)> {
         !incident.asks_for_undo() || incident.step(it.step).is_some_and(|step| step.is_undo())
     });
     own.find_map(|it| {
-        let output = cause::redacted(incident, &it.report.as_ref()?.output);
-        incident.step(it.step).zip(cause::why_declined(&output).map(one_line))
+        let reason = cause::why_declined(it.report.as_ref()?)?;
+        Some((incident.step(it.step)?, one_line(&cause::redacted(incident, reason))))
     })
 }
 

@@ -64,7 +64,13 @@ impl LeaderChecks {
                 if known.is_none_or(|check| !check.is_about(&member.info().name, &member.labels)) {
                     return Some(format!("check \"{check}\" no longer applies to this host"));
                 }
-                if known.is_some_and(|it| context.ledger.ignores(&member.labels, check, it)) {
+                if known.is_some_and(|it| {
+                    context.ledger.ignores(
+                        context.ignored(&member.info().name, &member.labels),
+                        check,
+                        it,
+                    )
+                }) {
                     return Some(format!(
                         "{} is ignored now",
                         check.item().unwrap_or(check.as_str())
@@ -189,7 +195,8 @@ impl AgentContext {
             // The step did not run, so there is nothing to verify.
             Some(Outcome::Refused) => return at >= ended_at.plus(AFTER_REFUSED_ATTEMPT),
             Some(Outcome::Unknown) => return true,
-            Some(Outcome::Succeeded | Outcome::Failed | Outcome::TimedOut) | None => {}
+            Some(Outcome::Succeeded | Outcome::Failed | Outcome::Declined | Outcome::TimedOut)
+            | None => {}
         }
         if attempt.reboot == Reboot::Missed {
             // The time for the reboot is over.
@@ -212,7 +219,7 @@ impl AgentContext {
                 let step = incident.step(attempt.step);
                 match outcome {
                     // A step that failed cannot have brought the host back.
-                    Some(Outcome::Failed | Outcome::TimedOut) => true,
+                    Some(Outcome::Failed | Outcome::Declined | Outcome::TimedOut) => true,
                     // A host that was switched off does not come back by itself.
                     Some(Outcome::Succeeded) if step.is_some_and(Step::leaves_it_off) => {
                         at >= ended_at.plus(settle)

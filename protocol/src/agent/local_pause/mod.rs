@@ -12,7 +12,7 @@ use crate::{
     },
     types::{
         id::PeerId,
-        refusal::Refusal,
+        refusal::{Prohibition, Refusal},
         time::{Now, Timestamp},
     },
 };
@@ -28,11 +28,9 @@ impl Agent {
     /// Starts, changes or ends a pause of this host. `left` is the part of it that is not over yet.
     pub fn pause(&mut self, now: Now, pause: Pause, left: Duration) -> Result<(), Refusal> {
         self.context.ledger.check_local_pause()?;
-        pause.validate().map_err(|why| Refusal::Forbidden { why: why.to_string() })?;
+        pause.validate().map_err(|why| Refusal::Forbidden { why: Prohibition::of(why) })?;
         if pause.source == PauseSource::Operator {
-            return Err(Refusal::Forbidden {
-                why: "this pause needs the signature of an operator".to_owned(),
-            });
+            return Err(Refusal::Forbidden { why: Prohibition::UnsignedPause });
         }
         let until = self.context.clock.now(now).plus(left.min(pause.lasts));
         let pauses = &mut self.context.pauses;

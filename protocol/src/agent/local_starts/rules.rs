@@ -116,7 +116,7 @@ impl Agent {
             return refused("its last start may still take effect");
         }
         let has_failed = |start: &&LocalStart| {
-            start.report.as_ref().is_some_and(|it| it.outcome == Outcome::Failed)
+            start.report.as_ref().is_some_and(|it| it.outcome.for_runbook() == Outcome::Failed)
                 || (has_program && !start.is_solved)
         };
         let failures = number(own.clone().take_while(has_failed).count());

@@ -4,7 +4,7 @@
 mod told;
 mod world;
 
-use super::{DOCUMENTS, Mesh, id, info_in, sign_report, signed_in, trust};
+use super::{DOCUMENTS, Mesh, id, info_in, sign_report_in, signed_in, trust};
 use protocol::{
     agent::{
         Agent, AgentConfig, Assignment, DeliveryError, Input, LocalPolicy, Output, RaftStatus,

@@ -7,6 +7,7 @@ pub(crate) mod jobs;
 use ed25519_dalek::{Signer, SigningKey};
 use protocol::{
     document::bundle::{Bundle, SignedBundle, Source},
+    formats::report::SignedReport,
     ledger::{
         Ledger,
         incident::Incident,
@@ -22,7 +23,7 @@ use protocol::{
     },
     types::{
         format::Format,
-        health_report::{Report, SignedReport},
+        health_report::Report,
         id::{IncidentId, Name, PeerId, RaftId},
         operators::Trust,
         peer_info::{PeerInfo, Run},
@@ -304,8 +305,11 @@ pub(crate) fn journal(budget: IncidentId, steps: usize) -> Record {
 }
 
 pub(crate) fn sign_report(n: u64, report: Report) -> SignedReport {
-    let signature = peer_key(n).sign(&report.signed_bytes()).to_bytes().to_vec();
-    SignedReport { report, signature }
+    sign_report_in(n, report, Format::NEWEST)
+}
+
+pub(crate) fn sign_report_in(n: u64, report: Report, format: Format) -> SignedReport {
+    SignedReport::new(report, format, |bytes| peer_key(n).sign(bytes).to_bytes())
 }
 
 /// A ledger that applies the records of a test.

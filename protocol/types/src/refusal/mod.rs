@@ -2,7 +2,10 @@
 //! facts and a message for operators.
 
 mod code;
+mod reasons;
 pub mod trust;
+
+pub use reasons::{DocumentFault, Prohibition, REPAIRS_ARE_OFF, Violation};
 
 use crate::{
     alert::AlertId,
@@ -26,7 +29,7 @@ pub enum Refusal {
     #[error("decided in term {decided} but appended in term {appended}: a newer leader decides")]
     StaleTerm { decided: u64, appended: u64 },
     #[error("{by} may not write this: {why}")]
-    NotAllowed { by: PeerId, why: String },
+    NotAllowed { by: PeerId, why: Violation },
     #[error("there is no host {peer} in this mesh")]
     UnknownPeer { peer: String },
     #[error("the host id {id} is taken; join again")]
@@ -51,7 +54,7 @@ pub enum Refusal {
     #[error("not signed by an operator of this mesh: {valid} of {needed} valid signatures")]
     NotSigned { valid: u32, needed: u32 },
     #[error("{problem}")]
-    InvalidDocuments { problem: String },
+    InvalidDocuments { problem: DocumentFault },
     #[error("there is no incident {incident}")]
     UnknownIncident { incident: IncidentId },
     #[error(
@@ -291,7 +294,7 @@ pub enum Refusal {
     NameDescribed { name: Name },
     /// The signer is known, but doesn't have the role or the scope, or was removed.
     #[error("{why}")]
-    Forbidden { why: String },
+    Forbidden { why: Prohibition },
     #[error("this proposal can't be used, because {why}")]
     ProposalRefused { why: String },
     #[error("the mesh has two epochs, so nothing is repaired: see `hearten recover`")]

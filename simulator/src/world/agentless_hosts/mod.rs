@@ -210,9 +210,11 @@ impl World<'_> {
     pub(super) fn surgery_ends(&mut self, surgery: Surgery, outcome: Outcome) {
         let text = match outcome {
             Outcome::Succeeded => Outcome::Succeeded,
-            Outcome::Failed | Outcome::TimedOut | Outcome::Refused | Outcome::Unknown => {
-                Outcome::Failed
-            }
+            Outcome::Failed
+            | Outcome::Declined
+            | Outcome::TimedOut
+            | Outcome::Refused
+            | Outcome::Unknown => Outcome::Failed,
         };
         let step = Step::Tells(surgery.operation, text, 1);
         self.surgeon(Turn { step, ..surgery.turn });

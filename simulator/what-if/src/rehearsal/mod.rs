@@ -248,6 +248,7 @@ impl Rehearsal<'_> {
                 Outcome::TimedOut => "hangs",
                 other @ (Outcome::Succeeded
                 | Outcome::Failed
+                | Outcome::Declined
                 | Outcome::Refused
                 | Outcome::Unknown) => other.as_str(),
             };

@@ -20,8 +20,9 @@ use crate::cluster::gossip_queue::REPORT;
 use anyhow::Context as _;
 use chitchat::{ChitchatId, ChitchatMessage, Deserializable, Heartbeat, NodeState, Serializable};
 use data_encoding::BASE64;
-use protocol::types::{
-    health_report::SignedReport, id::PeerId, peer_info::PeerInfo, time::Timestamp,
+use protocol::{
+    formats::report::SignedReport,
+    types::{id::PeerId, peer_info::PeerInfo, time::Timestamp},
 };
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -8,7 +8,7 @@ use chitchat::{
 };
 use node_net::identity::PeerKey;
 use parking_lot::Mutex;
-use protocol::types::health_report::Report;
+use protocol::types::{format::Format, health_report::Report};
 use std::{sync::Arc, time::Duration};
 
 /// How often each agent was started.
@@ -38,9 +38,14 @@ fn report(number: u8, sequence: u64) -> String {
         sequence,
         checks: BTreeMap::new(),
         facts: BTreeMap::new(),
+        details: Default::default(),
     };
-    let signature = PeerKey::from_seed(&[number; 32]).sign(&report.signed_bytes()).to_vec();
-    BASE64.encode(&SignedReport { report, signature }.encode())
+    BASE64.encode(
+        &SignedReport::new(report, Format::NEWEST, |bytes| {
+            PeerKey::from_seed(&[number; 32]).sign(bytes)
+        })
+        .encode(),
+    )
 }
 
 /// Three members: 1, 2 and 3.

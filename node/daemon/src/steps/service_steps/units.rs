@@ -41,7 +41,7 @@ impl Repair<'_> {
         };
         match outcome {
             Outcome::Succeeded if unit.stays_up().await? => Ok(Some(done + &moved)),
-            Outcome::Succeeded | Outcome::Failed => {
+            Outcome::Succeeded | Outcome::Failed | Outcome::Declined => {
                 // A runbook that an operator has started has no check.
                 if self.has_approval()
                     && let Ok((check, _)) = check_of(self.daemon, self.order)

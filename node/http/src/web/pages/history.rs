@@ -154,6 +154,8 @@ fn changes(view: &View<'_>) -> Markup {
 const fn verb(kind: ChangeKind) -> &'static str {
     match kind {
         ChangeKind::Found => "founded the mesh",
+        ChangeKind::ExtendHold => "extended",
+        ChangeKind::LiftHold => "lifted",
         ChangeKind::Apply => "applied revision",
         ChangeKind::Approve => "approved a step of",
         ChangeKind::Deny => "denied a step of",

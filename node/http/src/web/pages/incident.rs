@@ -294,14 +294,14 @@ fn entry(view: &View<'_>, incident: &Incident, line: &TimelineEntry) -> Markup {
 
 fn attempt(view: &View<'_>, incident: &Incident, attempt: &Attempt) -> (Mark, Markup) {
     let output = attempt.report.as_ref().filter(|_| attempt.outcome() == Some(Outcome::Failed));
-    if let Some(why) = output.and_then(|it| explain::cause::why_declined(&it.output)) {
+    if let Some(why) = output.and_then(explain::cause::why_declined) {
         return (Mark::Off, html! { p { "Left alone, because " (why) } });
     }
     let (mark, result) = match attempt.outcome() {
         None => (Mark::Running, "is running"),
         Some(_) if incident.was_helped_by(attempt) => (Mark::Good, "helped"),
         Some(Outcome::Succeeded) => (Mark::Off, "ran"),
-        Some(Outcome::Failed) => (Mark::Down, "failed"),
+        Some(Outcome::Failed | Outcome::Declined) => (Mark::Down, "failed"),
         Some(Outcome::TimedOut) => (Mark::Down, "timed out"),
         Some(Outcome::Refused) => (Mark::OnHold, "was refused"),
         Some(Outcome::Unknown) => (Mark::NeedsAction, "has an unknown outcome"),

@@ -4,7 +4,7 @@ use super::{Fingerprint, key_unknown_in};
 use protocol_documents::{
     Document,
     bundle::{Bundle, Source},
-    parse::part::Parsed,
+    parse::{parse, part::Parsed},
     validate::parse_bundle_in,
 };
 use protocol_types::{codec, format::Format};
@@ -51,5 +51,21 @@ fn fingerprint_gives_the_document_of_its_text() {
         let fingerprint = Fingerprint::of(&one.document, &one.spelling);
         assert_eq!(fingerprint.key(), one.document.key());
         assert_eq!(filled(fingerprint.read()), filled(one.document));
+    }
+}
+
+#[test]
+fn open_plan_takes_a_written_default_of_repeat_if_its_period_is_the_default() {
+    let runbook = |repeat: &str| {
+        let text = format!(
+            "[[runbook]]\nname = 'a'\non.operator = true\nrepeat = {repeat}\nstep = [{{ name = 'a', run = 'true' }}]"
+        );
+        let parsed = parse(&Source { file: "case".to_owned(), text }).unwrap();
+        parsed[0].document.as_runbook().unwrap().clone()
+    };
+    for (before, times) in [("{ times = 2 }", 5), ("{ times = 2, within = '1h' }", 2)] {
+        let mut plan = runbook(before);
+        super::take_marks(&mut plan, &runbook("{ times = 5 }"));
+        assert_eq!(plan.repeat.map(|it| it.times), Some(times));
     }
 }

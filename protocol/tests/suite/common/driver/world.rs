@@ -1,6 +1,6 @@
 //! Carries out the outputs of the agents on simulated hosts.
 
-use super::{Driver, Effect, id, number, sign_report};
+use super::{Driver, Effect, id, number, sign_report_in};
 use protocol::{
     agent::{DeliveryError, Input, Output, WorkOrder, voters::MemberChange},
     document::Probe,
@@ -37,7 +37,8 @@ impl Driver {
                 let mut others = self.others(n);
                 others.retain(|other| self.hears(*other, n));
                 for other in others {
-                    self.post(other, Input::ReportReceived(sign_report(n, report.clone())));
+                    let signed = sign_report_in(n, report.clone(), self.ledger.format());
+                    self.post(other, Input::ReportReceived(signed));
                 }
                 return;
             }
@@ -217,6 +218,7 @@ impl Driver {
             finished_at,
             output: output.to_owned(),
         };
+        let report = protocol::formats::attempts::read(report);
         Some(Input::Finished { incident: order.incident, attempt: order.attempt, report })
     }
 }
