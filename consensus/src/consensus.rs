@@ -198,9 +198,8 @@ impl Consensus {
     pub async fn propose(&self, entry: Entry) -> Result<(Position, Outcome), ProposeError> {
         let inner = &self.inner;
         // Callers check this first. An older host could never read past such an entry.
-        entry
-            .record
-            .check_format(self.ledger().format())
+        self.ledger()
+            .check_format(&entry.record)
             .map_err(|refusal| ProposeError::Fatal(refusal.to_string()))?;
         let bytes = codec::encode(&entry).len();
         if bytes > ENTRY_BYTES_MAX {

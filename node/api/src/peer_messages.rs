@@ -315,7 +315,7 @@ impl PeerRequest {
     /// Refuses an entry that some host of a mesh with this format could not read.
     pub fn check_format(&self, format: Format) -> Result<(), Refusal> {
         let (Self::Propose(entry) | Self::ProposeFor(_, entry)) = self else { return Ok(()) };
-        entry.record.check_format(format)
+        protocol::formats::records::check_format(&entry.record, format)
     }
 
     /// Wraps an applicant's request for the leader.

@@ -1,14 +1,10 @@
 //! Maintenance: periods in which nothing is repaired on some hosts, once or recurring.
 
 use crate::Selector;
-use protocol_types::feature::Feature;
+use jiff::civil::DateTime;
 use protocol_types::{
-    format::Format,
     id::Name,
-    schedule::{
-        older_formats,
-        recurring::{read_cron, read_zone, wall_clock},
-    },
+    schedule::recurring::{read_cron, read_zone, wall_clock},
     time::Timestamp,
 };
 use serde::{Deserialize, Serialize};
@@ -57,11 +53,15 @@ impl Schedule {
     /// host. Every replica must get the same result. They follow local time, so a period takes
     /// longer in the night when the clock is set back.
     pub fn covers(&self, at: Timestamp) -> Option<Timestamp> {
-        self.covers_in(Format::NEWEST, at)
+        self.covers_by(at, |cron, after| read_cron(cron).ok()?.next_after(after))
     }
 
-    /// Like [`Self::covers`], as all hosts of a mesh with this format compute it.
-    pub fn covers_in(&self, format: Format, at: Timestamp) -> Option<Timestamp> {
+    /// Like [`Self::covers`], with another search for the next time of a cron line.
+    pub fn covers_by(
+        &self,
+        at: Timestamp,
+        next: fn(&str, DateTime) -> Option<DateTime>,
+    ) -> Option<Timestamp> {
         match self {
             Self::Once { from, until } => (*from <= at && at < *until).then_some(*until),
             Self::Recurring { cron, time_zone, lasts } => {
@@ -69,11 +69,7 @@ impl Schedule {
                 let wall = wall_clock(at, &zone)?;
                 // A period that began earlier than this has ended.
                 let earliest = wall.checked_sub(*lasts).ok()?;
-                let begin = if format.has(Feature::MoreForms) {
-                    read_cron(cron).ok()?.next_after(earliest)?
-                } else {
-                    older_formats::next_of_line(cron, earliest)?
-                };
+                let begin = next(cron, earliest)?;
                 let end = begin.checked_add(*lasts).ok()?;
                 if !(begin <= wall && wall < end) {
                     return None;
@@ -138,14 +134,5 @@ mod tests {
         assert_eq!(once.covers(at("2025-12-31T23:59:59Z")), None);
         assert!(once.covers(at("2026-01-01T00:59:59Z")).is_some());
         assert_eq!(once.covers(at("2026-01-01T01:00:00Z")), None);
-    }
-
-    #[test]
-    fn last_day_of_december_counts_when_all_hosts_know_it() {
-        let (cron, time_zone) = ("0 2 L * *".to_owned(), "UTC".to_owned());
-        let monthly = Schedule::Recurring { cron, time_zone, lasts: Duration::from_secs(3_600) };
-        assert!(monthly.covers(at("2026-12-31T02:30:00Z")).is_some());
-        assert!(monthly.covers_in(Format(5), at("2026-12-31T02:30:00Z")).is_none());
-        assert!(monthly.covers_in(Format(5), at("2026-11-30T02:30:00Z")).is_some());
     }
 }

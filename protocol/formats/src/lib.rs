@@ -8,6 +8,8 @@
 //! - [`orders`]: approvals and holds, which had no actions of their own.
 //! - [`attempts`]: declined steps, which had no outcome of their own.
 //! - [`ignored`]: ignored services, which were labels.
+//! - [`records`]: which format can hold a record.
+//! - [`schedules`]: the periods of a maintenance, as each format computes them.
 //! - [`cover`]: the backups that hid a ledger in another one.
 
 pub mod attempts;
@@ -15,31 +17,6 @@ pub mod cover;
 pub mod documents;
 pub mod ignored;
 pub mod orders;
+pub mod records;
 pub mod report;
-
-use protocol_records::{Record, operator_command::Action, proposal::Proposal};
-use protocol_types::outcome::Outcome;
-
-/// Whether the record has a variant that format 9 lacks.
-#[expect(clippy::wildcard_enum_match_arm, reason = "only these records have an order or a report")]
-pub fn needs_real_types(record: &Record) -> bool {
-    let is_new = |action: &Action| {
-        matches!(
-            action,
-            Action::ApproveStep(_) | Action::ExtendHold { .. } | Action::LiftHold { .. }
-        )
-    };
-    let reports = match record {
-        Record::Ordered { order } => return is_new(&order.order.action),
-        Record::Proposed { proposal } => {
-            return matches!(&**proposal, Proposal::Order(it) if is_new(&it.order.action));
-        }
-        Record::Reported { report, .. } | Record::Operated { report, .. } => {
-            std::slice::from_ref(report)
-        }
-        Record::BudgetReturned { journal: Some(journal), .. } => &journal.reports,
-        Record::StartedLocally(start) => start.report.as_slice(),
-        _ => &[],
-    };
-    reports.iter().any(|it| it.outcome == Outcome::Declined)
-}
+pub mod schedules;

@@ -211,7 +211,7 @@ pub(crate) fn active_maintenance(
             |window| {
                 Some((
                     window.name.clone(),
-                    window.schedule.covers_in(ledger.format(), at)?,
+                    protocol_formats::schedules::covers(&window.schedule, at, ledger.format())?,
                     window.reason.clone(),
                 ))
             },

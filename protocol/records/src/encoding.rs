@@ -5,19 +5,16 @@
 use crate::Record;
 use protocol_types::{
     escaped::{self, Escaped},
-    format::Format,
     healing::RepairClaim,
     numbered,
-    numbered::{Numbered, is_default},
-    refusal::Refusal,
+    numbered::is_default,
     shared_change::EditId,
 };
-use protocol_types::{feature::Feature, refusal::Prohibition};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::VariantAccess};
 
 numbered! {
     /// The fields that follow the other bytes of their record.
-    struct Extension {
+    pub struct Extension {
         1 => is_for_undo: bool, since Releases;
         2 => edit: Option<EditId>, since SharedChanges;
         3 => claim: Option<RepairClaim>, since Healing;
@@ -29,7 +26,7 @@ numbered! {
 struct Plain(#[serde(with = "Record")] Record);
 
 impl Record {
-    fn extension(&self) -> Extension {
+    pub fn extension(&self) -> Extension {
         let mut extension = Extension::default();
         if let Self::Restarted { is_for_undo, .. } = self {
             extension.is_for_undo = *is_for_undo;
@@ -42,7 +39,8 @@ impl Record {
     }
 
     /// A field has no meaning for another record than its own.
-    fn extended(mut self, extension: Extension) -> Self {
+    #[must_use]
+    pub fn extended(mut self, extension: Extension) -> Self {
         if let Self::Restarted { is_for_undo, .. } = &mut self {
             *is_for_undo = extension.is_for_undo;
         } else if let Self::Held { edit, .. } = &mut self {
@@ -53,40 +51,14 @@ impl Record {
         self
     }
 
-    /// Resets the fields that this format lacks.
-    #[must_use]
-    pub fn limited_to(self, format: Format) -> Self {
-        let extension = self.extension().limited_to(format);
-        self.extended(extension)
-    }
-
-    /// The first format that can hold this record. `None` if it is not escaped.
-    fn escaped_since(&self) -> Option<Format> {
-        let first = if let Self::StartedLocally(start) = self {
-            start.since()
-        } else if let Self::PackagesHeld(_) = self {
-            Feature::SharedChanges.since()
-        } else if let Self::UpdateProgressed(_) = self {
-            Feature::LastingGuards.since()
-        } else if let Self::Announced(_) = self {
-            Feature::Risks.since()
-        } else {
-            Some(self.extension()).filter(|it| !is_default(it))?.since()
-        };
-        Some(first.max(Feature::Escapes.since()))
-    }
-
     pub fn is_escaped(&self) -> bool {
-        self.escaped_since().is_some()
-    }
-
-    /// Refuses a record that some host of a mesh with this format could not read.
-    pub fn check_format(&self, format: Format) -> Result<(), Refusal> {
-        if self.escaped_since().is_some_and(|first| format < first) {
-            let why = Prohibition::OldFormat { format };
-            return Err(Refusal::Forbidden { why });
-        }
-        Ok(())
+        matches!(
+            self,
+            Self::StartedLocally(_)
+                | Self::PackagesHeld(_)
+                | Self::UpdateProgressed(_)
+                | Self::Announced(_)
+        ) || !is_default(&self.extension())
     }
 }
 

@@ -25,6 +25,7 @@ pub use crate::trigger::stored::{
 };
 use crate::{operator_command::SignedOrder, trust_document::SignedTrust};
 pub use attempt_report::{AttemptReport, EvidenceSummary};
+pub use encoding::Extension;
 pub use proposer::Author;
 use protocol_documents::{bundle::SignedBundle, signatures::Endorsed};
 use protocol_types::{healing::RepairClaim, shared_change::EditId};

@@ -4,7 +4,7 @@ use super::{Agent, WorkOrder, context::AgentContext, leader::notification_facts:
 use crate::{
     agent::standing_approvals::repair_claim,
     document::{Probe, repair::is_for_backend},
-    formats::orders,
+    formats::{orders, records::limited_to},
     ledger::{
         incident::{Incident, NotificationKind},
         repair_rules,
@@ -29,7 +29,7 @@ impl AgentContext {
         let is_due =
             self.ledger.skipped_undo(incident).is_some() && self.details_of(incident).can_undo;
         let restart = Record::Restarted { incident: incident.id, is_for_undo: true };
-        is_due.then(|| restart.limited_to(self.ledger.format()))
+        is_due.then(|| limited_to(restart, self.ledger.format()))
     }
 
     /// Adds its change to a question about an undo, and its claim to a step that no person has approved.
@@ -41,7 +41,7 @@ impl AgentContext {
         } else if let Record::Assigned { claim, .. } = &mut record {
             *claim = repair_claim(self, incident);
         }
-        record.limited_to(self.ledger.format())
+        limited_to(record, self.ledger.format())
     }
 
     /// Skips a step that the host knows to be useless, so that no one is asked for it.

@@ -3,6 +3,7 @@
 use crate::common::{Mesh, id, info_in, newest_info};
 use protocol::{
     codec,
+    formats::records::limited_to,
     ledger::{Ledger, record_limits::may_forward},
     record::{Entry, Record, local_start::LocalStart},
     types::{format::Format, id::IncidentId, time::Timestamp},
@@ -45,8 +46,8 @@ fn empty_extension_changes_no_record_and_an_escaped_one_gets_none() {
 
 #[test]
 fn field_waits_for_its_format() {
-    assert_eq!(restarted(true).limited_to(Format(7)), restarted(false));
-    assert_eq!(restarted(true).limited_to(Format(8)), restarted(true));
+    assert_eq!(limited_to(restarted(true), Format(7)), restarted(false));
+    assert_eq!(limited_to(restarted(true), Format(8)), restarted(true));
     let is_too_new = |format| {
         let outcome = mesh_in(format).apply(1, restarted(true));
         outcome.unwrap_err().to_string().contains("upgrade all hosts first")

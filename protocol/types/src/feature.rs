@@ -1,7 +1,7 @@
 //! The one table of what each format has added.
 //!
-//! Voters have different snapshots, so each must apply an old entry by the rules of its time. Only the
-//! ledger, its documents and the encodings ask for a feature. All other code follows today's rules.
+//! Voters have different snapshots, so each must apply an old entry by the rules of its time. Only
+//! `protocol-formats`, the ledger and the parser ask for a feature. All other code follows today's rules.
 
 use crate::format::Format;
 
@@ -58,7 +58,7 @@ features! {
     FleetCommands = 6,
     /// In a large mesh, most hosts report to a voter instead of gossiping.
     Uplinks = 6,
-    /// A revision changes a document if its spec differs, even if its stored form stays the same.
+    /// A revision changes a document if any key differs, even if its fingerprint stays the same.
     Specs = 7,
     /// The log, the messages, the snapshot and the health report can hold escaped variants and numbered fields.
     Escapes = 7,

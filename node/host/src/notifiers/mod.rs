@@ -341,14 +341,13 @@ fn way<'a>(
             // https://developer.pagerduty.com/docs/events-api-v2-overview#response-codes--retry-logic
             Post {
                 permanent_errors: &[400, 413],
-                ..Post::json(&filled(&url)?, event.to_string().into_bytes())
+                ..Post::json(&filled(url)?, event.to_string().into_bytes())
             }
         }
         Channel::Ntfy { url, token, priority } => {
             let link = message.facts.get("link").map_or("", String::as_str);
             let text = services::keeping_link(&message.text, link, NTFY_TEXT_BYTES_MAX, shortened);
-            let mut post =
-                Post::new(&filled(&url)?, "text/plain; charset=utf-8", text.into_bytes());
+            let mut post = Post::new(&filled(url)?, "text/plain; charset=utf-8", text.into_bytes());
             let over = !message.news.is_call();
             let tag = match (over, message.news.is_bad_news()) {
                 (false, _) => "rotating_light",

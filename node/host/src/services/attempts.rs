@@ -84,16 +84,13 @@ fn packets(socket: &Socket) -> impl Iterator<Item = [IpAddr; 2]> {
         let (socket, flags) = (socket.as_raw_fd(), MsgFlags::empty());
         let packet = recvmsg::<SockaddrStorage>(socket, &mut [], Some(&mut control), flags).ok()?;
         let from = packet.address?;
-        match packet.cmsgs().ok()?.next()? {
-            ControlMessageOwned::Ipv4PacketInfo(to) => {
-                let to = Ipv4Addr::from(to.ipi_addr.s_addr.to_ne_bytes());
-                Some([from.as_sockaddr_in()?.ip().into(), to.into()])
-            }
-            ControlMessageOwned::Ipv6PacketInfo(to) => {
-                Some([from.as_sockaddr_in6()?.ip().into(), to.ipi6_addr.s6_addr.into()])
-            }
-            _ => None,
+        let info = packet.cmsgs().ok()?.next()?;
+        if let ControlMessageOwned::Ipv4PacketInfo(to) = info {
+            let to = Ipv4Addr::from(to.ipi_addr.s_addr.to_ne_bytes());
+            return Some([from.as_sockaddr_in()?.ip().into(), to.into()]);
         }
+        let ControlMessageOwned::Ipv6PacketInfo(to) = info else { return None };
+        Some([from.as_sockaddr_in6()?.ip().into(), to.ipi6_addr.s6_addr.into()])
     })
 }
 

@@ -70,9 +70,14 @@ impl Ledger {
         plan.repeat.is_some() || !self.has(Feature::NoHiddenFailure)
     }
 
+    /// Refuses a record whose encoding is newer than the format of the mesh.
+    pub fn check_format(&self, record: &Record) -> Result<(), Refusal> {
+        protocol_formats::records::check_format(record, self.format)
+    }
+
     /// Refuses a new record that some host of the mesh could not read. That host would never get past it.
     pub fn check_writable(&self, record: &Record) -> Result<(), Refusal> {
-        record.check_format(self.format)?;
+        self.check_format(record)?;
         if let Record::Opened { trigger: Trigger::Unhandled { .. }, .. } = record {
             self.check_feature(Feature::NoHiddenFailure)
         } else if let Record::Held { refusal, .. } | Record::Skipped { refusal, .. } = record
@@ -97,9 +102,7 @@ impl Ledger {
         let has_later_action = matches!(record, Record::Ordered { order } if order.order.action.is_later())
             || matches!(record, Record::Proposed { proposal }
                 if matches!(&**proposal, Proposal::Order(order) if order.order.action.is_later()));
-        if protocol_formats::needs_real_types(record) {
-            self.check_feature(Feature::RealTypes)
-        } else if has_later_action {
+        if has_later_action {
             self.check_feature(Feature::FleetCommands)
         } else if let Record::HostPaused { .. } = record {
             self.check_local_pause()

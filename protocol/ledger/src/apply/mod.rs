@@ -76,7 +76,7 @@ impl Ledger {
         if record.author() == Author::Leader && is_stale {
             return Err(Refusal::StaleTerm { decided: entry.term, appended: position.term });
         }
-        record.check_format(self.format)?;
+        self.check_format(record)?;
         formats::check_format(self, record)?;
         let context = Context { position, at, by: entry.by };
         let change = change_description::describe_change(self, &context, record);

@@ -247,14 +247,14 @@ fn approve(
 ) -> Outcome {
     let is_shared = approval.shared_edit().is_some();
     let Approval { incident, runbook, host, step, until, .. } = approval;
-    let seen = ApprovalRequest { step: step, until: until };
+    let seen = ApprovalRequest { step, until };
     let known = ledger.incidents.known(incident)?;
     if known.asked != Some(seen)
         || known.plan.as_ref().is_none_or(|plan| plan.name != runbook)
         || ledger.roster.name(known.peer) != host
     {
         let why = "this request is no longer open; look at the incident again".to_owned();
-        return Err(Refusal::WrongState { incident: incident, why });
+        return Err(Refusal::WrongState { incident, why });
     }
     if is_shared && ledger.undo_question(incident).is_some() {
         return approvals::approve_shared(ledger, context, incident, operator, signed);

@@ -6,10 +6,7 @@ use protocol::{
     document::{Document, Retry},
     drill_report::SurpriseKind,
     ledger::incident::Incident,
-    types::{
-        format::Format, id::Name, incident_state::IncidentState, refusal::Refusal,
-        time::format_span,
-    },
+    types::{id::Name, incident_state::IncidentState, refusal::Refusal, time::format_span},
 };
 use simulator::trial::Trial;
 
@@ -139,7 +136,7 @@ fn is_under_maintenance(stage: &Stage<'_>, problem: &Part) -> bool {
     let hosts = || problem.hosts().iter().filter_map(|name| stage.mesh.host(name));
     stage.catalog.documents().any(|it| {
         let Document::Maintenance(window) = it else { return false };
-        window.schedule.covers_in(Format::NEWEST, stage.starts).is_some()
+        window.schedule.covers(stage.starts).is_some()
             && hosts().any(|host| window.selector.fits(&host.labels))
     })
 }

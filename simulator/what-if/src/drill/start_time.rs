@@ -3,7 +3,7 @@
 use crate::catalog::Catalog;
 use protocol::{
     document::{Document, Notifier, Severity},
-    types::{format::Format, time::Timestamp},
+    types::time::Timestamp,
 };
 use std::time::Duration;
 
@@ -30,9 +30,7 @@ pub(super) fn worst_hour(catalog: &Catalog, now: Timestamp) -> Timestamp {
     let windows = |start: &Timestamp| {
         let is_active = |document: &&Document| {
             let Document::Maintenance(window) = document else { return false };
-            (0..12).any(|part| {
-                window.schedule.covers_in(Format::NEWEST, start.plus(HOUR / 12 * part)).is_some()
-            })
+            (0..12).any(|part| window.schedule.covers(start.plus(HOUR / 12 * part)).is_some())
         };
         catalog.documents().filter(is_active).count()
     };

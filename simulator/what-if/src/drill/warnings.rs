@@ -12,7 +12,6 @@ use protocol::{
     document::{By, Check, Document, Mode, Runbook, Selector},
     ledger::past::runs,
     types::{
-        format::Format,
         id::Labels,
         time::{Timestamp, format_span},
     },
@@ -161,12 +160,11 @@ fn reboots_at_once(
 
 fn of_maintenance(drill: &Drill<'_>, document: &Document) -> Option<Warning> {
     let Document::Maintenance(window) = document else { return None };
-    let covered = start_time::week(drill.now)
-        .filter(|hour| window.schedule.covers_in(Format::NEWEST, *hour).is_some());
+    let covered =
+        start_time::week(drill.now).filter(|hour| window.schedule.covers(*hour).is_some());
     // A maintenance at every full hour may be short.
-    let hours = covered
-        .filter(|hour| window.schedule.covers_in(Format::NEWEST, hour.plus(HALF_HOUR)).is_some())
-        .count();
+    let hours =
+        covered.filter(|hour| window.schedule.covers(hour.plus(HALF_HOUR)).is_some()).count();
     (hours > 7 * 12).then(|| {
         let effect = format!(
             "maintenance \"{}\" hides all problems for {hours} hours of the week",

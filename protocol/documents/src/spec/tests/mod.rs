@@ -40,7 +40,7 @@ fn meaning(text: &str, format: Format) -> Result<Meaning, Problems> {
     Ok(Meaning::Test(test.into()))
 }
 
-/// Decisions read only the spec, so a key that doesn't change it has no effect. Only a default may do that.
+/// Decisions read only the document, so a key that doesn't change it has no effect. Only a default may do that.
 #[test]
 fn adding_or_removing_any_key_is_a_change_unless_it_has_its_default() {
     let mut faults = Vec::new();
