@@ -174,6 +174,28 @@ step = [{{ name = "migrate", run = "echo table one; until test -e {}; do sleep 0
 }
 
 #[test]
+fn ignoring_writes_its_key_and_still_takes_back_an_old_label() -> Result<()> {
+    let mesh = Mesh::sized(1)?;
+    let check = |name| format!("[[check]]\nname = '{name}'\ncommand = 'true'\nevery = '1s'\n");
+    let old = "[[host]]\nname = 'h1'\nlabels = { ignored_1 = 'old' }\n";
+    mesh.apply(&(check("old") + &check("new") + old))?;
+    let only_runs = |name: &str, ignored: &str| {
+        until("only the other check runs", || {
+            let shown = mesh[0].json(&["host", "show", "h1"]).ok()?;
+            let checks = Vec::from_iter(shown["checks"].as_array()?.iter().map(|it| &it["name"]));
+            (checks == [name] && shown["ignored"] == serde_json::json!([ignored])).then_some(())
+        })
+    };
+    only_runs("new", "old")?;
+    mesh[0].ok(&["ignore", "new"])?;
+    mesh[0].ok(&["ignore", "old", "--undo"])?;
+    only_runs("old", "new")?;
+    let text = mesh[0].ok(&["document", "show", "host/h1"])?;
+    ensure!(text.contains(r#"ignore = ["new"]"#) && !text.contains("ignored_1"), "{text}");
+    Ok(())
+}
+
+#[test]
 fn host_gets_labels_a_pause_and_a_new_name_from_a_laptop() -> Result<()> {
     let mesh = Mesh::of(&["", "zone=a"])?;
     let laptop = mesh.laptop("bob", &["--role", "admin"])?;
