@@ -432,6 +432,30 @@ fn undo_that_is_found_after_the_message_is_still_offered_once() {
 }
 
 #[test]
+fn undo_is_offered_after_an_approved_start_has_failed_and_that_start_is_not_repeated() {
+    let approve = |driver: &mut Driver, nonce| {
+        let incident = driver.incident().id;
+        let order = ordered(nonce, at(driver.now), Action::Approve { incident });
+        driver.write(Record::Ordered { order }).expect("it asks");
+        driver.pass(120_000);
+    };
+    let mut driver = mesh();
+    driver.effects.extend(["anyway", "undo"].map(|it| (it.to_owned(), Effect::Fails)));
+    // The service has crashed beside an edit that it has not loaded, so there is nothing to undo yet.
+    fails(&mut driver, "shop", false, None);
+    driver.pass(60_000);
+    approve(&mut driver, 1);
+    fails(&mut driver, "shop", true, None);
+    driver.pass(120_000);
+    let question = calls(&driver).pop().expect("a message").text;
+    assert!(question.contains("Step \"undo\" waits for approval"), "{question}");
+    approve(&mut driver, 2);
+    let incident = driver.incident();
+    assert_eq!(Vec::from_iter(incident.attempts.iter().map(|it| it.step)), [0, 2, 1]);
+    assert_eq!(incident.asked.map(|it| it.step), Some(2), "{}", driver.history());
+}
+
+#[test]
 fn crash_loop_is_only_offered_a_start_if_its_manager_has_given_up_and_no_change_explains_it() {
     for (is_given_up, has_change, is_offered) in
         [(false, false, false), (true, false, true), (true, true, false)]

@@ -104,6 +104,8 @@ features! {
     ServicePages = 9,
     /// Reports have their details as a field. Approvals, holds and declined steps have their own variants.
     RealTypes = 10,
+    /// An undo is still offered after an approved start or restart has not helped.
+    UndoAfterStart = 10,
 }
 
 impl Format {

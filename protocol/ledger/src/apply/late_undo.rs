@@ -13,24 +13,31 @@ use protocol_types::{id::IncidentId, incident_state::IncidentState, refusal::Ref
 const RETURNS_MAX: u32 = 3;
 
 impl Ledger {
-    /// The place of an undo that was skipped, if no step has run and no one has answered a question since.
+    /// The place of an undo that was skipped, if no step has run and no one has answered a question since. A start that
+    /// has not helped is an exception: only that has loaded the change.
     pub fn skipped_undo(&self, incident: &Incident) -> Option<u32> {
         let waits = if incident.state == IncidentState::HandedOver {
             incident.next_step().is_none()
         } else {
             incident.state == IncidentState::Waiting && incident.asked.is_some()
         };
+        let is_start =
+            |place| incident.step(place).is_some_and(|it| it.is_built_in_repair() && !it.is_undo());
+        let has_only_started = self.has(Feature::UndoAfterStart)
+            && incident.state == IncidentState::HandedOver
+            && incident.attempts.iter().all(|it| is_start(it.step));
         if !waits
             || !self.has(Feature::Releases)
             || incident.ladder().is_some()
-            || !incident.approved.is_empty()
+            || !(incident.approved.is_empty() || has_only_started)
         {
             return None;
         }
         let facts = || incident.timeline.iter().rev().map(|line| &line.fact);
         let restarts = u32::try_from(facts().filter(|it| **it == Fact::Restarted).count()).ok()?;
         let mut latest = facts()
-            .take_while(|it| !matches!(it, Fact::Assigned(_) | Fact::Restarted | Fact::Denied(..)));
+            .take_while(|it| !matches!(it, Fact::Restarted | Fact::Denied(..)))
+            .take_while(|it| has_only_started || !matches!(it, Fact::Assigned(_)));
         let place = latest.find_map(|fact| {
             let Fact::Skipped(place, Refusal::LocalPolicy { .. }) = fact else { return None };
             incident.step(*place).is_some_and(Step::is_undo).then_some(*place)
@@ -57,6 +64,8 @@ pub(super) fn offer(ledger: &mut Ledger, context: &Context, id: IncidentId) -> O
     let incident = ledger.incidents.still_open(id)?;
     (incident.next_step_index, incident.all_steps_done) = (undo, false);
     (incident.state, incident.held, incident.asked) = (IncidentState::Open, None, None);
+    // An approval covers one start, and not another one after the undo.
+    incident.approved.clear();
     incident.note(context.at, context.by, Fact::Restarted);
     Ok(Effect::Done)
 }

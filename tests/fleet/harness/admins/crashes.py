@@ -1,6 +1,10 @@
 """Real crashes, freezes and crash loops. Caution must not leave them unrepaired or unreported."""
 
+import re
+
 from ..play import reboot
+from .approval import UNDO
+from .broken_servers import wait_for_record
 from .scene import APPROVAL, happens
 from .situation import Topic
 from .units import (
@@ -90,6 +94,21 @@ def crash_with_edit(scene, host):
     web.crash()
     scene.reports(web, "would then load the change of /etc/nginx/sites-", APPROVAL)
     scene.repairs_after_approval(web)
+
+
+@situation(seconds=120)
+def crash_with_broken_edit(scene, host):
+    """The approved start loads an edit that nginx rejects. A question about its undo follows."""
+    web = nginx(host)
+    scene.protect()
+    wait_for_record(host)
+    write_site(host, "listen 80; lisen 8099;")
+    web.crash()
+    question = scene.reports(web, APPROVAL)
+    if not re.search(UNDO, question):
+        host.attempt(re.search(APPROVAL, question)[1])
+    host.run(re.search(UNDO, scene.reports(web, UNDO))[1])
+    scene.repairs(web)
 
 
 @situation(hosts=["web-1", "web-2"], seconds=170)
