@@ -3,27 +3,23 @@
 //! It writes the stored form of format 4, and reads that like a snapshot. Every later release reads
 //! this form, so the migration needs no change when the ledger grows.
 
-use crate::{
-    MigrationError, revisions,
-    stored::{self, Empty},
-};
+use crate::{MigrationError, old_ledger::OldLedger, revisions};
 use node_setup::operator_key::OperatorKey;
 use protocol::{
     codec,
+    formats::format_1::{self, Rebuilt},
     ledger::{Ledger, documents::DocumentStore, incident::Incident},
     record::{
         Entry, Founding, Position, Record,
         trust_document::{SignedTrust, TrustChain, TrustDocument},
     },
     types::{
-        format::Format,
         id::{IncidentId, Name, PeerId},
         member::{Member, MemberStatus},
         operators::Trust,
         time::Timestamp,
     },
 };
-use serde::{Serialize, de::DeserializeOwned};
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,7 +30,7 @@ const ENTRIES_SKIPPED: u64 = 1_000;
 const VOTERS_MAX: usize = 5;
 
 pub(crate) fn convert(
-    old: &stored::Ledger,
+    old: &OldLedger,
     me: PeerId,
     key: &OperatorKey,
     now: Timestamp,
@@ -44,7 +40,7 @@ pub(crate) fn convert(
         old.members.iter().map(|(id, old)| (*id, member(*id, old, now))).collect();
     let founded = bootstrap(old, &members, me, key, now)?;
     let mesh = founded.mesh().ok_or_else(|| MigrationError::conversion("it has no mesh"))?;
-    let mut incidents: BTreeMap<IncidentId, Incident> = recode(&old.incidents)?;
+    let mut incidents: BTreeMap<IncidentId, Incident> = codec::decode(&codec::encode(&old.incidents)).map_err(MigrationError::conversion)?;
     let on_revision = |documents: &DocumentStore| refresh_plans(&mut incidents, old, documents);
     let documents = revisions::convert(old, mesh.id, key, progress, on_revision)?;
     let position =
@@ -57,28 +53,21 @@ pub(crate) fn convert(
             keys.range(plain.clone()..).take_while(move |key| (&key.0, &key.1) == (runbook, host));
         kinds.cloned().chain([plain]).map(move |key| (key, *at))
     });
-    let incident_store = (
-        (&incidents, &old.open, last_repair_at.collect::<BTreeMap<_, _>>(), &old.notices_due),
-        (&old.latest, &old.settling, &old.outputs, &old.repairing, &old.recent_repairs),
-        Empty::new(),
-    );
-    let [tokens, proposals, spent_orders, silences, budgets] = <[Empty; 5]>::default();
-    let [stable, approved_upgrade] = [None::<()>; 2];
-    let ledger = recode(&(
-        (Format(4), position, old.last_at, founded.mesh(), &members, tokens, &documents, stable),
-        (incident_store, &old.frozen, approved_upgrade, proposals, spent_orders, &old.windows),
-        (silences, &old.brake, old.storm_reset_at, &old.alerts, &old.jobs, &old.streams),
-        (&old.agentless_hosts, founded.changes(), budgets),
-    ))?;
+    let snapshot = old.in_format_4(&Rebuilt {
+        position,
+        mesh: founded.mesh(),
+        members: &members,
+        documents: &documents,
+        incidents: &incidents,
+        cooldowns: last_repair_at.collect::<BTreeMap<_, _>>(),
+        changes: founded.changes(),
+    });
+    let ledger = codec::decode(&snapshot).map_err(MigrationError::conversion)?;
     Ok((ledger, mesh.trust.clone()))
 }
 
-fn recode<T: DeserializeOwned>(value: &impl Serialize) -> Result<T, MigrationError> {
-    codec::decode(&codec::encode(value)).map_err(MigrationError::conversion)
-}
-
 /// All agents count as stopped on purpose, so no neighbor acts on a host that is migrated later.
-fn member(id: PeerId, old: &stored::Member, now: Timestamp) -> Member {
+fn member(id: PeerId, old: &format_1::Member, now: Timestamp) -> Member {
     let is_invited = old.status == MemberStatus::Stopped && old.since == old.joined_at;
     let stops = old.has_agent() && !is_invited;
     let info = old.info(id);
@@ -95,7 +84,7 @@ fn member(id: PeerId, old: &stored::Member, now: Timestamp) -> Member {
 
 /// A ledger with only the first trust document, which names the old operator as its admin.
 fn bootstrap(
-    old: &stored::Ledger,
+    old: &OldLedger,
     members: &BTreeMap<PeerId, Member>,
     me: PeerId,
     key: &OperatorKey,
@@ -139,7 +128,7 @@ fn voters(members: &BTreeMap<PeerId, Member>, me: PeerId) -> BTreeMap<PeerId, [u
 /// Workers compare each step with the signed text, which now has today's words.
 fn refresh_plans(
     incidents: &mut BTreeMap<IncidentId, Incident>,
-    old: &stored::Ledger,
+    old: &OldLedger,
     documents: &DocumentStore,
 ) {
     for id in &old.open {

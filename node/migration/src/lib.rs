@@ -4,7 +4,7 @@
 //! converts its copy of the ledger, signs it with the operator's key, and starts a new Raft group.
 //! The other hosts only need its ticket, and then receive the ledger like new members.
 //!
-//! - `stored` and `stored_documents`: the layout of format 1.
+//! - `old_ledger`: the ledger in the layout of `protocol::formats::format_1`.
 //! - `ledger` and `revisions`: convert it to format 4, from which the mesh upgrades as usual.
 //! - `old_directory`: reads the old files, and copies them. It never writes there.
 //! - `ticket`: what the other hosts get from the first one.
@@ -12,9 +12,8 @@
 mod error;
 mod ledger;
 mod old_directory;
+mod old_ledger;
 mod revisions;
-mod stored;
-mod stored_documents;
 mod ticket;
 
 pub use error::MigrationError;
@@ -98,7 +97,7 @@ pub fn migrate(
     progress("[4/4] copying keys, secrets and settings");
     source.copy_files(new, progress)?;
     source.key.store(&data_dir::host_key_path(new)).map_err(SetupError::from)?;
-    let mut contacts = source.ledger.contacts();
+    let mut contacts = old_ledger::contacts(&source.ledger);
     contacts.extend(ticket.contacts.clone());
     contacts.remove(&me);
     known_hosts::store(new, &contacts)?;

@@ -1,6 +1,7 @@
 //! Reads a data directory of format 1, and copies its files.
 
-use crate::{MigrationError, stored, write};
+use crate::{MigrationError, old_ledger::OldLedger, write};
+use protocol::formats::format_1;
 use node_disk::durable_file::{create_private_dir, read_if_present};
 use node_host::evidence::store::{self, Bundle};
 use node_net::identity::PeerKey;
@@ -44,11 +45,11 @@ const TRUST: &str = "trust";
 pub(crate) struct OldDirectory {
     path: PathBuf,
     pub(crate) key: PeerKey,
-    pub(crate) ledger: stored::Ledger,
+    pub(crate) ledger: OldLedger,
     /// `hearten.toml` with today's words.
     pub(crate) settings: String,
     /// The operators that this host has pinned. The leader could not change them.
-    trust: stored::Trust,
+    trust: format_1::Trust,
     /// Keeps the old agent from starting.
     _lock: Option<File>,
 }
@@ -169,7 +170,7 @@ fn decode<T: DeserializeOwned>(path: &Path, bytes: &[u8]) -> Result<T, Migration
     codec::decode(&[&[codec::VERSION], value].concat()).map_err(|error| unreadable(path, error))
 }
 
-fn read_ledger(path: &Path) -> Result<stored::Ledger, MigrationError> {
+fn read_ledger(path: &Path) -> Result<OldLedger, MigrationError> {
     match read(path)?.split_at_checked(4) {
         Some((sum, body)) if sum == crc32fast::hash(body).to_be_bytes() => decode(path, body),
         Some(_) | None => Err(unreadable(path, "it is damaged")),

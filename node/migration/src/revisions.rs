@@ -1,6 +1,6 @@
 //! Gives all revisions today's words, and signs them for the new mesh.
 
-use crate::{MigrationError, stored};
+use crate::{MigrationError, old_ledger::OldLedger};
 use node_setup::operator_key::OperatorKey;
 use protocol::{
     document::{
@@ -9,7 +9,7 @@ use protocol::{
         valid_documents::ValidDocuments,
         validate::parse_bundle,
     },
-    formats::documents::unmarked,
+    formats::{documents::unmarked, format_1},
     ledger::documents::{DocumentStore, Revision, texts::Draft},
     types::document_key::DocumentKey,
 };
@@ -24,7 +24,7 @@ const SHOWN_EVERY: u64 = 100;
 /// Today's rules may refuse an old revision. It is then kept as comments, unless one of its documents
 /// is still in use.
 pub(crate) fn convert(
-    old: &stored::Ledger,
+    old: &OldLedger,
     mesh: [u8; 32],
     key: &OperatorKey,
     progress: &dyn Fn(&str),
@@ -32,7 +32,7 @@ pub(crate) fn convert(
 ) -> Result<DocumentStore, MigrationError> {
     let (mut store, mut valid) = (DocumentStore::default(), ValidDocuments::default());
     let (mut refused, mut read_at) = (Vec::new(), BTreeMap::new());
-    for &stored::Revision { number, at, by, ref sources, .. } in &old.revisions {
+    for &format_1::Revision { number, at, by, ref sources, .. } in &old.revisions {
         let sources = sources.iter().map(|Source { file, text }| Source {
             file: file.clone(),
             text: upgrade(FileKind::Documents, text).0,

@@ -1,6 +1,6 @@
 //! The file that the first host passes to the others. It contains no secret.
 
-use crate::{MigrationError, old_directory::OldDirectory, stored};
+use crate::{MigrationError, old_directory::OldDirectory, old_ledger::{OldLedger, contacts}};
 use data_encoding::BASE64;
 use node_disk::durable_file::{seal, unseal};
 use node_net::Contacts;
@@ -20,8 +20,8 @@ pub(crate) struct Ticket {
 }
 
 impl Ticket {
-    pub(crate) fn new(old: &stored::Ledger, trust: TrustChain) -> Self {
-        let mut contacts = old.contacts();
+    pub(crate) fn new(old: &OldLedger, trust: TrustChain) -> Self {
+        let mut contacts = contacts(old);
         contacts.retain(|id, _| trust.may_vote(*id));
         Self { trust, contacts, fingerprint: old.mesh.fingerprint, newest: old.newest() }
     }

@@ -13,6 +13,11 @@ use serde::de::DeserializeOwned;
 /// No mesh has this format.
 pub const FORMAT_OF_COVER: Format = Format(3);
 
+/// Whether a snapshot or a backup that begins with this format is a cover.
+pub fn is_cover(format: Format) -> bool {
+    format == FORMAT_OF_COVER
+}
+
 /// The ledger in the reason of a cover's freeze.
 pub fn uncover<T: DeserializeOwned>(reason: &str) -> Result<T, CodecError> {
     let malformed = |reason: String| CodecError::Malformed { reason };

@@ -10,11 +10,15 @@
 //! - [`ignored`]: ignored services, which were labels.
 //! - [`records`]: which format can hold a record.
 //! - [`schedules`]: the periods of a maintenance, as each format computes them.
+//! - [`format_1`]: the ledger of the first release.
+//! - [`host_records`]: what a host has learned about its services.
 //! - [`cover`]: the backups that hid a ledger in another one.
 
 pub mod attempts;
 pub mod cover;
 pub mod documents;
+pub mod format_1;
+pub mod host_records;
 pub mod ignored;
 pub mod orders;
 pub mod records;

@@ -5,7 +5,7 @@
 //! whole mesh is upgraded.
 
 use crate::{Ledger, apply::formats, canary, package_holds::HoldStore};
-use protocol_formats::cover::{FORMAT_OF_COVER, uncover};
+use protocol_formats::cover::{is_cover, uncover};
 use protocol_records::updates::Trials;
 use protocol_types::feature::Feature;
 use protocol_types::{
@@ -112,7 +112,7 @@ impl<'de> Visitor<'de> for LedgerVisitor {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut fields: A) -> Result<Ledger, A::Error> {
         let mut ledger = read(&mut fields)?;
-        if let Some(cover) = ledger.frozen.as_ref().filter(|_| ledger.format == FORMAT_OF_COVER) {
+        if let Some(cover) = ledger.frozen.as_ref().filter(|_| is_cover(ledger.format)) {
             return uncover(&cover.reason).map_err(Error::custom);
         }
         canary::read_stable_texts(&mut ledger);
@@ -132,6 +132,7 @@ mod tests {
     use super::*;
     use crate::Freeze;
     use data_encoding::BASE64_NOPAD;
+    use protocol_formats::cover::FORMAT_OF_COVER;
     use protocol_types::codec;
 
     fn covered(bytes: &[u8]) -> Vec<u8> {

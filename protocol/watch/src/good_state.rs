@@ -14,7 +14,7 @@ use std::{
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct GoodState {
+pub struct GoodState {
     pub(crate) roles: KnownRoles,
     pub(crate) ports: KnownPorts,
     /// Each with the time since the boot at which it was first seen.
@@ -89,11 +89,4 @@ pub(crate) struct Rhythm {
     pub(crate) gap: Duration,
     #[serde(skip)]
     pub(crate) last: Option<Duration>,
-}
-
-/// An entry in the `services.json` of release 0.4.0 or older. Its roles, ports, errors and site are a good state.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-pub struct LearnedService {
-    pub(crate) expected: GoodState,
 }

@@ -48,7 +48,7 @@ mod watch;
 
 pub use absence::{ProgramFinding, UnitFinding, UnitLook, Unlisted};
 pub use deviation::Client;
-pub use good_state::LearnedService;
+pub use good_state::GoodState;
 pub use hanging_requests::{Thread, Wait, Waits};
 pub use healing::{Stall, Suspect};
 pub use health::{Effect, Fault, Health};

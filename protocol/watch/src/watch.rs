@@ -3,7 +3,7 @@
 use crate::{
     deviation::Client,
     deviation::{LOADS_WITHIN, Signal},
-    good_state::LearnedService,
+    good_state::GoodState,
     healing::{self, Stall, Suspect},
     health::Health,
     outage,
@@ -78,13 +78,13 @@ pub struct Watch {
 
 impl Watch {
     /// `failures` has the last pass and the first failure of each failing check.
-    pub fn of_release(
-        services: BTreeMap<String, LearnedService>,
+    pub fn knowing(
+        services: BTreeMap<String, GoodState>,
         failures: BTreeMap<Name, (Timestamp, Timestamp)>,
     ) -> Self {
         let services = services
             .into_iter()
-            .map(|(key, it)| (key, Service { good: it.expected, ..Service::default() }));
+            .map(|(key, good)| (key, Service { good, ..Service::default() }));
         let checks = failures.into_iter().map(|(name, (passed_at, failed_at))| {
             (
                 name,

@@ -19,7 +19,7 @@ use node_setup::{
 };
 use protocol::{
     codec,
-    formats::cover::FORMAT_OF_COVER,
+    formats::cover::is_cover,
     ledger::Ledger,
     record::trust_document::TrustChain,
     types::{format::Format, time::Timestamp},
@@ -83,7 +83,7 @@ impl Backup {
             let plain = passphrase.decrypt(&fs::read(file)?)?;
             let (format, packed) = plain.split_first_chunk().context("it is empty")?;
             let format = Format(u32::from_be_bytes(*format));
-            if format != FORMAT_OF_COVER {
+            if !is_cover(format) {
                 check_support(format)?;
             }
             let backup: Self = codec::decode(&zstd::decode_all(packed)?)?;

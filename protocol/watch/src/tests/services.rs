@@ -266,13 +266,13 @@ fn error_page_with_a_good_status_is_told_from_a_new_design() {
 fn what_a_release_has_learned_still_holds() {
     let mut host = Host::new();
     // The number is the kind of `DENIED`, by the rule of release 0.4.0.
-    let history = serde_json::json!({ "expected": {
+    let history = serde_json::json!({
         "ports": { "lasting": [80], "loaded": null },
         "errors": { "is_learned": true, "harmless": [[0xe34c_dc56_u32, 3]], "reported": [] },
-    }});
+    });
     let (services, times) =
         (serde_json::json!({ "app": history }), (Default::default(), host.now.wall));
-    host.watch = Watch::of_release(
+    host.watch = Watch::knowing(
         serde_json::from_value(services).unwrap(),
         [(name("sites:a"), times)].into(),
     );

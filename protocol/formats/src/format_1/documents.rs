@@ -4,29 +4,27 @@
 //! of the documents, and for the runbooks inside incidents.
 #![expect(dead_code, reason = "most values are only read to get past them")]
 
-use crate::stored::Choice;
-use protocol::{
-    document::{
-        Selector,
-        command::Command,
-        evidence::EvidenceItem,
-        limits::Bounds,
-        privileges::Privileges,
-        runbook::{Breaker, Level, Param, Repeat, Retry},
-    },
-    formats::documents::{Action, On},
-    types::{
-        document_key::DocumentKey,
-        id::{Labels, Name},
-        job::JobSchedule,
-        time::Timestamp,
-    },
+use super::Choice;
+use crate::documents::{Action, On};
+use protocol_documents::{
+    Selector,
+    command::Command,
+    evidence::EvidenceItem,
+    limits::Bounds,
+    privileges::Privileges,
+    runbook::{Breaker, Level, Param, Repeat, Retry},
+};
+use protocol_types::{
+    document_key::DocumentKey,
+    id::{Labels, Name},
+    job::JobSchedule,
+    time::Timestamp,
 };
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, net::IpAddr, time::Duration};
 
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Runbook {
+pub(super) struct Runbook {
     name: Name,
     on: On,
     mildest: Choice,
@@ -103,7 +101,7 @@ type Route = (Vec<Name>, Selector, Vec<Choice>, Vec<Name>);
 type Reservation = (String, Option<u128>, Labels, JobSchedule, String, Duration, bool);
 
 #[derive(Deserialize)]
-pub(crate) enum Document {
+pub(super) enum Document {
     Check(Box<Check>),
     Runbook(Box<Runbook>),
     Notifier(Name, Box<Channel>, [Text; 3], Policy),
@@ -117,7 +115,7 @@ pub(crate) enum Document {
 }
 
 #[derive(Deserialize)]
-pub(crate) enum Probe {
+pub(super) enum Probe {
     Command(Command),
     Http(String, u16, Option<(Choice, String)>, Option<Spans>),
     Tcp(String),
@@ -135,7 +133,7 @@ pub(crate) enum Probe {
 }
 
 #[derive(Deserialize)]
-pub(crate) enum Setting {
+pub(super) enum Setting {
     Text(String),
     Integer(i64),
     Number(String),
@@ -145,7 +143,7 @@ pub(crate) enum Setting {
 }
 
 #[derive(Deserialize)]
-pub(crate) enum SelfCheck {
+pub(super) enum SelfCheck {
     Disk(Thresholds),
     Clock(Spans),
     Expiry(Spans),
@@ -155,7 +153,7 @@ pub(crate) enum SelfCheck {
 }
 
 #[derive(Deserialize)]
-pub(crate) enum HostLabel {
+pub(super) enum HostLabel {
     Usual,
     Named(String),
     Any,
@@ -163,13 +161,13 @@ pub(crate) enum HostLabel {
 }
 
 #[derive(Deserialize)]
-pub(crate) enum Jobs {
+pub(super) enum Jobs {
     One(Box<Reservation>),
     Selected(Selector),
 }
 
 #[derive(Deserialize)]
-pub(crate) enum Channel {
+pub(super) enum Channel {
     Webhook(String),
     SignedWebhook(String, Name),
     Slack((Choice, String)),
@@ -181,13 +179,13 @@ pub(crate) enum Channel {
 }
 
 #[derive(Deserialize)]
-pub(crate) enum Schedule {
+pub(super) enum Schedule {
     Once(Timestamp, Timestamp),
     Recurring(String, String, Duration),
 }
 
 #[derive(Deserialize)]
-pub(crate) enum Scope {
+pub(super) enum Scope {
     Mesh,
     Group(String),
     Host,
