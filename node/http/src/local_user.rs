@@ -17,11 +17,7 @@ pub(super) fn is_privileged(user: u32) -> bool {
 
 /// The ID of a user in `/etc/passwd`. A number stands for itself.
 pub(crate) fn id_of(name: &str) -> Option<u32> {
-    name.parse().ok().or_else(|| {
-        let users = std::fs::read_to_string("/etc/passwd").ok()?;
-        let fields = users.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))?;
-        fields.split(':').nth(1)?.parse().ok()
-    })
+    name.parse().ok().or_else(|| Some(node_net::accounts::User::named(name)?.uid))
 }
 
 /// Finds the users of the connections to one listening socket.

@@ -20,7 +20,9 @@
 //! - [`probe`], [`peer_monitor`]: whether a host is alive, once or continuously.
 //! - [`join_client`], `join_server`: joining a mesh.
 //! - [`remote_client`], `remote_server`: commands from a machine outside the mesh.
+//! - `names`, [`accounts`]: hosts, users and groups, without the C library.
 
+pub mod accounts;
 pub mod address_book;
 pub mod echo;
 pub mod endpoint;

@@ -7,6 +7,7 @@ use crate::{SetupError, data_dir};
 use ed25519_dalek::{SigningKey, pkcs8::DecodePrivateKey};
 use node_disk::durable_file;
 use node_net::identity::ssh_agent;
+use node_net::accounts::User;
 use protocol::document::signatures::{OperatorSignature, sign_bytes};
 use ssh_key::{LineEnding, PrivateKey, PublicKey, private::Ed25519Keypair};
 use std::{
@@ -36,14 +37,7 @@ pub fn path(given: Option<PathBuf>, data: &Path) -> PathBuf {
 
 /// The standard library would ask the sources in `nsswitch.conf`, whose modules crash a static binary.
 pub(crate) fn home() -> Option<PathBuf> {
-    let local = || {
-        let (users, own) =
-            (std::fs::read_to_string("/etc/passwd").ok()?, rustix::process::getuid().as_raw());
-        let mut entries = users.lines().map(|line| Vec::from_iter(line.split(':')));
-        let entry =
-            entries.find(|fields| fields.get(2).is_some_and(|uid| uid.parse() == Ok(own)))?;
-        entry.get(5).map(PathBuf::from)
-    };
+    let local = || Some(User::with_id(rustix::process::getuid().as_raw())?.home.into());
     std::env::var_os("HOME").filter(|home| !home.is_empty()).map(PathBuf::from).or_else(local)
 }
 

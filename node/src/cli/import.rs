@@ -60,15 +60,11 @@ pub(super) fn cron_options(
         words.extend(["--data-dir".into(), data.to_string_lossy()]);
     }
     let program = shlex::try_join(words.iter().map(AsRef::as_ref));
-    let accounts = std::fs::read_to_string("/etc/passwd").unwrap_or_default();
     Ok(CronOptions {
         host,
         user,
         is_of_the_system,
-        known_users: accounts
-            .lines()
-            .filter_map(|line| Some(line.split_once(':')?.0.to_owned()))
-            .collect(),
+        known_users: node_net::accounts::User::all().into_iter().map(|it| it.name).collect(),
         time_zone: node_host::system::time_zone(),
         program: program.map_err(|error| Failure::new(Exit::Failed, error.to_string()))?,
     })

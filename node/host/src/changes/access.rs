@@ -3,7 +3,7 @@
 //! Such a user can replace a folder with a link at any moment. With that user's rights, the link leads nowhere new.
 
 use super::attributes::has_acl;
-use node_net::run_within;
+use node_net::{accounts::{Group, User}, run_within};
 use protocol_changes::UNDO_UNIT;
 use rustix::{
     fs::{Mode, OFlags},
@@ -210,26 +210,10 @@ pub(super) fn path_of(file: &File) -> String {
     format!("/proc/self/fd/{}", file.as_raw_fd())
 }
 
-fn entries(database: &str) -> Vec<Vec<String>> {
-    let text = fs::read(Path::new("/etc").join(database)).unwrap_or_default();
-    let fields = |line: &str| line.split(':').map(str::to_owned).collect::<Vec<_>>();
-    String::from_utf8_lossy(&text).lines().map(fields).filter(|all| all.len() >= 4).collect()
-}
-
-/// The name of a local user or group, or else its number.
-pub(super) fn name_in(database: &str, id: u32) -> String {
-    let found = entries(database).into_iter().find(|fields| fields[2].parse() == Ok(id));
-    found.map_or_else(|| id.to_string(), |fields| fields[0].clone())
-}
-
-pub(super) fn home_of(uid: u32) -> Option<String> {
-    entries("passwd").into_iter().find(|fields| fields[2].parse() == Ok(uid))?.get(5).cloned()
-}
-
 /// The names of the local users, groups and hosts.
 pub(super) fn public_names() -> BTreeSet<String> {
-    let accounts =
-        ["passwd", "group"].into_iter().flat_map(entries).map(|fields| fields[0].clone());
+    let users = User::all().into_iter().map(|it| it.name);
+    let accounts = users.chain(Group::all().into_iter().map(|it| it.name));
     let hosts =
         ["/etc/hosts", "/etc/hostname"].map(|path| fs::read_to_string(path).unwrap_or_default());
     accounts
@@ -239,12 +223,5 @@ pub(super) fn public_names() -> BTreeSet<String> {
 
 /// The primary group comes first.
 pub(super) fn groups_of(uid: u32) -> Vec<u32> {
-    let Some(user) = entries("passwd").into_iter().find(|fields| fields[2].parse() == Ok(uid))
-    else {
-        return vec![NOBODY];
-    };
-    let groups = entries("group").into_iter();
-    let others = groups.filter(|group| group[3].split(',').any(|name| name == user[0]));
-    let primary = user[3].parse().unwrap_or(NOBODY);
-    [primary].into_iter().chain(others.filter_map(|group| group[2].parse().ok())).collect()
+    User::with_id(uid).map_or_else(|| vec![NOBODY], |it| it.groups())
 }

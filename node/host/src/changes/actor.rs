@@ -1,6 +1,6 @@
 //! The process behind a change: its author, and the services that it is part of.
 
-use super::access::name_in;
+use node_net::accounts::User;
 use crate::{managers::programs, services::members, system::processes};
 use protocol_changes::{Author, Service, Services};
 use std::path::Path;
@@ -67,7 +67,7 @@ impl Actor {
         };
         match unit.filter(is_job) {
             Some(unit) => Author::Unit(unit.to_owned()),
-            None => Author::User(name_in("passwd", self.login.unwrap_or(self.uid))),
+            None => Author::User(User::name_of(self.login.unwrap_or(self.uid))),
         }
     }
 

@@ -1,10 +1,11 @@
 //! Answers the questions that `protocol_changes` has about this host.
 
 use super::{
-    access::{self, Writer, name_in},
+    access::{self, Writer},
     compose_files, contract, owners, package_files, packages, renames,
     store::Store,
 };
+use node_net::accounts::{Group, User};
 use protocol::types::time::Timestamp;
 use protocol_changes::{Host, Kind, Relations, Role, Service, Services, State, Undo};
 use std::{collections::BTreeSet, fs, io, path::Path};
@@ -33,7 +34,7 @@ impl Host for Lookup<'_> {
     }
 
     fn owner(&self, state: &State) -> String {
-        format!("{}:{}", name_in("passwd", state.uid), name_in("group", state.gid))
+        format!("{}:{}", User::name_of(state.uid), Group::name_of(state.gid))
     }
 
     fn is_environment(&self, path: &str) -> bool {

@@ -121,7 +121,7 @@ pub(super) fn of_program(
     let (mut roots, Some(&first)) = (Roots::default(), pids.first()) else { return };
     add_processes(&mut roots, service, proc, pids);
     service.protected.clear();
-    let home = user_of(proc, first).and_then(super::access::home_of);
+    let home = user_of(proc, first).and_then(node_net::accounts::User::with_id).map(|it| it.home);
     if let Some((home, unit)) =
         home.zip(name.strip_prefix("systemd/").and_then(|it| it.rsplit('/').next()))
     {

@@ -14,6 +14,7 @@ use crate::system::{
     processes::{self, Process},
     sockets,
 };
+use node_net::accounts::User;
 use protocol::service::Phase;
 use protocol_watch::{BootGap, gate::Rival};
 use std::{
@@ -220,7 +221,7 @@ impl Search {
         let name = if owner.uid == 0 {
             kind.to_owned()
         } else {
-            format!("{kind}/{}", processes::user_name(owner.uid))
+            format!("{kind}/{}", User::name_of(owner.uid))
         };
         let unit = processes::unit_of(proc, pid);
         Some(Arc::new(Manager {
@@ -247,7 +248,7 @@ impl Manager {
                 Some(BootGap::ManagerByHand { manager: self.name.clone() })
             }
             Client::Pm2(socket) => (!pm2::is_saved(&self.owner, socket, program).await?)
-                .then(|| BootGap::NotSaved { user: processes::user_name(self.owner.uid) }),
+                .then(|| BootGap::NotSaved { user: User::name_of(self.owner.uid) }),
             Client::Supervisord(socket) => {
                 supervisord::lacks_autostart(&self.owner, socket, program)
                     .await?

@@ -7,6 +7,7 @@ use crate::{
     environment::Environment,
     process::{self, ExitReason, RunOptions},
 };
+use node_net::accounts::{self, Group, User};
 use protocol::document::{command::Command, privileges::Privileges};
 use rustix::process::{getegid, geteuid};
 use serde::{Deserialize, Serialize};
@@ -39,8 +40,7 @@ impl Account {
             (Some(user), _) => Self::of_user(user).await?,
         };
         if let Some(group) = &privileges.group {
-            let entry = look_up("group", ["getent", "group", group]).await?;
-            account.gid = parse_id(entry.split(':').nth(2).unwrap_or_default())?;
+            account.gid = group_named(group).await?.gid;
         }
         if uid == 0 {
             Ok(Some(account))
@@ -53,37 +53,42 @@ impl Account {
     }
 
     async fn of_user(user: &str) -> Result<Self, String> {
-        let entry = look_up("user", ["getent", "passwd", user]).await?;
-        let fields: Vec<&str> = entry.split(':').collect();
-        let [name, _password, uid, gid, _comment, home, _shell] = fields[..] else {
-            return Err(format!("`getent passwd {user}` prints no valid entry"));
-        };
-        let groups = look_up("user", ["id", "-G", name]).await?;
-        let variables = [("HOME", home), ("USER", name), ("LOGNAME", name)];
+        let User { name, uid, gid, home } = user_named(user).await?;
+        let groups = look_up("user", ["id", "-G", &name]).await?;
+        let groups: Option<_> = groups.split_whitespace().map(accounts::id).collect();
+        let variables = [("HOME", home), ("USER", name.clone()), ("LOGNAME", name)];
         Ok(Self {
-            uid: parse_id(uid)?,
-            gid: parse_id(gid)?,
-            groups: groups.split_whitespace().map(parse_id).collect::<Result<_, _>>()?,
-            variables: variables.map(|(name, value)| (name.to_owned(), value.to_owned())).into(),
+            uid,
+            gid,
+            groups: groups.ok_or_else(|| format!("`id -G {user}` prints no valid groups"))?,
+            variables: variables.map(|(name, value)| (name.to_owned(), value)).into(),
         })
     }
 }
 
 /// The number of a user or a group in a check. Local names and numbers need no program.
 pub(crate) async fn id_of(name: &str, is_group: bool) -> Result<u32, String> {
-    let (kind, database) = if is_group { ("group", "group") } else { ("user", "passwd") };
-    let local = std::fs::read(format!("/etc/{database}")).unwrap_or_default();
-    let local = String::from_utf8_lossy(&local);
-    let entry =
-        match (local.lines().find(|line| line.split(':').next() == Some(name)), name.parse()) {
-            (Some(entry), _) => entry.to_owned(),
-            (None, Ok(number)) => return Ok(number),
-            (None, Err(_)) => {
-                let entry = look_up(kind, ["getent", database, name]).await;
-                entry.map_err(|why| why.replace("in the step", "in the check"))?
-            }
-        };
-    parse_id(entry.split(':').nth(2).unwrap_or_default())
+    let local = if is_group {
+        Group::named(name).map(|it| it.gid)
+    } else {
+        User::named(name).map(|it| it.uid)
+    };
+    let found = match local.or_else(|| accounts::id(name)) {
+        Some(id) => Ok(id),
+        None if is_group => group_named(name).await.map(|it| it.gid),
+        None => user_named(name).await.map(|it| it.uid),
+    };
+    found.map_err(|why| why.replace("in the step", "in the check"))
+}
+
+async fn user_named(name: &str) -> Result<User, String> {
+    User::parse(&look_up("user", ["getent", "passwd", name]).await?)
+        .ok_or_else(|| format!("`getent passwd {name}` prints no valid entry"))
+}
+
+async fn group_named(name: &str) -> Result<Group, String> {
+    Group::parse(&look_up("group", ["getent", "group", name]).await?)
+        .ok_or_else(|| format!("`getent group {name}` prints no valid entry"))
 }
 
 async fn look_up(kind: &str, argv @ [.., name]: [&str; 3]) -> Result<String, String> {
@@ -100,10 +105,4 @@ async fn look_up(kind: &str, argv @ [.., name]: [&str; 3]) -> Result<String, Str
     } else {
         Err(format!("`{}` failed ({}) {}", argv.join(" "), ran.end, ran.errors.trim()))
     }
-}
-
-fn parse_id(text: &str) -> Result<u32, String> {
-    // For the kernel, the highest number means "unchanged", so the command would run as root.
-    let id = text.parse().ok().filter(|id| *id != u32::MAX);
-    id.ok_or_else(|| format!("\"{text}\" is not the ID of a user or a group"))
 }

@@ -233,21 +233,7 @@ fn ticks_per_second() -> u64 {
     rustix::param::clock_ticks_per_second().max(1)
 }
 
-pub(crate) fn user_name(uid: u32) -> String {
-    users().remove(&uid).unwrap_or_else(|| uid.to_string())
-}
-
 /// The first name of each local user. Users from a directory service appear as numbers.
 fn users() -> BTreeMap<u32, String> {
-    local_users().into_iter().rev().collect()
-}
-
-fn local_users() -> Vec<(u32, String)> {
-    let text = fs::read("/etc/passwd").unwrap_or_default();
-    let user = |line: &str| {
-        let mut fields = line.split(':');
-        let name = fields.next()?.to_owned();
-        Some((fields.nth(1)?.parse().ok()?, name))
-    };
-    String::from_utf8_lossy(&text).lines().filter_map(user).collect()
+    node_net::accounts::User::all().into_iter().rev().map(|it| (it.uid, it.name)).collect()
 }
