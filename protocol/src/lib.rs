@@ -21,7 +21,6 @@
 //! - [`explain`]: why something was done, or was not.
 //! - [`history`]: the verdicts and metrics of a check over 30 days.
 //! - [`old_variables`]: which documents name a variable of the first release.
-//! - `service`: whether a unit or a container has crashed, was stopped, loops or is frozen.
 //! - `upgrade`: whether a new binary is to blame for what fails during its trial.
 
 pub mod agent;
@@ -31,7 +30,6 @@ pub mod drill_report;
 pub mod explain;
 pub mod history;
 pub mod old_variables;
-pub mod service;
 pub mod upgrade;
 pub mod uplink;
 

@@ -3,7 +3,7 @@
 //! `tests/faults.md` says how the rounds get into `tests/corpus`.
 
 use crate::{changes::inputs::CauseInputs, managers::systemd::service::UnitInputs};
-use protocol::service::ServiceState;
+use protocol_watch::life::ServiceState;
 use regex::Regex;
 use serde::Deserialize;
 use std::{collections::BTreeSet, fs, path::PathBuf};

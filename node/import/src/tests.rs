@@ -1,13 +1,11 @@
 use crate::{CronOptions, Import, NoteKind, cron, monit, nrpe};
-use protocol::{
-    document::{
-        Document,
-        bundle::{Bundle, Source},
-        spec::ServiceName,
-        validate::read_bundle,
-    },
-    service::Launch,
+use protocol::document::{
+    Document,
+    bundle::{Bundle, Source},
+    spec::ServiceName,
+    validate::read_bundle,
 };
+use protocol_watch::life::Launch;
 use std::{fs, path::Path, process::Command};
 
 /// Imports the first of the files, and checks that the mesh would accept the result.

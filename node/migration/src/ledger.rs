@@ -40,7 +40,8 @@ pub(crate) fn convert(
         old.members.iter().map(|(id, old)| (*id, member(*id, old, now))).collect();
     let founded = bootstrap(old, &members, me, key, now)?;
     let mesh = founded.mesh().ok_or_else(|| MigrationError::conversion("it has no mesh"))?;
-    let mut incidents: BTreeMap<IncidentId, Incident> = codec::decode(&codec::encode(&old.incidents)).map_err(MigrationError::conversion)?;
+    let mut incidents: BTreeMap<IncidentId, Incident> =
+        codec::decode(&codec::encode(&old.incidents)).map_err(MigrationError::conversion)?;
     let on_revision = |documents: &DocumentStore| refresh_plans(&mut incidents, old, documents);
     let documents = revisions::convert(old, mesh.id, key, progress, on_revision)?;
     let position =

@@ -1,6 +1,10 @@
 //! The file that the first host passes to the others. It contains no secret.
 
-use crate::{MigrationError, old_directory::OldDirectory, old_ledger::{OldLedger, contacts}};
+use crate::{
+    MigrationError,
+    old_directory::OldDirectory,
+    old_ledger::{OldLedger, contacts},
+};
 use data_encoding::BASE64;
 use node_disk::durable_file::{seal, unseal};
 use node_net::Contacts;

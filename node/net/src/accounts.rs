@@ -72,7 +72,10 @@ impl Group {
 
     /// The name of a local group, or else its number.
     pub fn name_of(gid: u32) -> String {
-        Self::all().into_iter().find(|it| it.gid == gid).map_or_else(|| gid.to_string(), |it| it.name)
+        Self::all()
+            .into_iter()
+            .find(|it| it.gid == gid)
+            .map_or_else(|| gid.to_string(), |it| it.name)
     }
 }
 

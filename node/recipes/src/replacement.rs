@@ -12,9 +12,9 @@ use protocol::{
     document::{
         Channel, Check, Collect, Document, Runbook,
         bundle::Source,
+        service_step::ServiceStep,
         source_text::{Written, written},
     },
-    service::ServiceStep,
     types::{
         document_key::{DocumentKey, DocumentKind},
         id::Name,

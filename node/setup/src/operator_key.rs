@@ -6,8 +6,8 @@
 use crate::{SetupError, data_dir};
 use ed25519_dalek::{SigningKey, pkcs8::DecodePrivateKey};
 use node_disk::durable_file;
-use node_net::identity::ssh_agent;
 use node_net::accounts::User;
+use node_net::identity::ssh_agent;
 use protocol::document::signatures::{OperatorSignature, sign_bytes};
 use ssh_key::{LineEnding, PrivateKey, PublicKey, private::Ed25519Keypair};
 use std::{

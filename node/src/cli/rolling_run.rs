@@ -23,8 +23,7 @@ use node_api::{
     },
 };
 use protocol::{
-    document::{Document, Mode, Runbook},
-    explain::cause,
+    document::{Document, Mode, Runbook, error_lines},
     record::operator_command::Action,
     text::counted,
     types::{
@@ -331,7 +330,7 @@ impl Run<'_> {
             } else if has_ended(&row) {
                 let end = timeline.iter().rfind(|line| line.event == row.state);
                 let cause = last
-                    .and_then(|it| cause::lines(it.output.as_deref()?))
+                    .and_then(|it| error_lines::lines(it.output.as_deref()?))
                     .map(|cause| format!(" ({cause})"));
                 return Err(Failure::new(
                     Exit::Failed,

@@ -1,9 +1,9 @@
 //! Decides whether a unit or a program that doesn't run is missed. Someone may have removed or replaced it on purpose.
 
-use protocol::{
-    service::{ANSWERS_WITHIN, Ending, Phase, Sample, ServiceFacts, ServiceHistory, ServiceState},
-    types::verdict::Verdict,
+use crate::life::{
+    ANSWERS_WITHIN, Ending, Phase, Sample, ServiceFacts, ServiceHistory, ServiceState,
 };
+use protocol_types::verdict::Verdict;
 use std::time::Duration;
 
 /// A check about a unit has not passed, or the unit is not active.
@@ -119,7 +119,7 @@ impl Unlisted {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use protocol::service::{End, Exit, Purpose};
+    use crate::life::{End, Exit, Purpose};
 
     /// The unit has served, and then ended. Each flag is a word in `facts`.
     fn finding(exit: Exit, facts: &str) -> String {
@@ -175,7 +175,8 @@ mod tests {
 
     #[test]
     fn program_is_only_lost_if_its_manager_stays_away_without_a_unit_to_report_it() {
-        use {ProgramFinding::*, Unlisted::*};
+        use ProgramFinding::*;
+        use Unlisted::*;
         let all = [Removed, UnitIsDown, ManagerIsGone, Unanswered];
         let after = |should_run, lasted| all.map(|it| it.judge(should_run, lasted));
         assert_eq!(after(true, Duration::ZERO), [NotMissed, NotMissed, Awaited, Awaited]);

@@ -7,11 +7,11 @@ use crate::{
     health::{Effect, Fault},
     logged::Shape,
 };
-use protocol::types::{
+use protocol_changes::earlier;
+use protocol_types::{
     id::{Name, PeerId},
     time::{Now, Timestamp},
 };
-use protocol_changes::earlier;
 use serde::{Deserialize, Serialize};
 use std::{net::SocketAddr, time::Duration};
 

@@ -5,11 +5,13 @@
 //! next, and the host asks again with that. A fact that stays unknown leads to a question.
 
 pub use crate::reason_to_ask::{Rival, Unloaded};
-use crate::{healing::Stall, progress::Progress, reason_to_ask::ReasonToAsk};
-use protocol::{
-    service::{DataSpace, Phase, Purpose, ServiceFacts, ServiceHistory, ServiceState},
-    types::healing::LeftDown,
+use crate::{
+    healing::Stall,
+    life::{DataSpace, Phase, Purpose, ServiceFacts, ServiceHistory, ServiceState},
+    progress::Progress,
+    reason_to_ask::ReasonToAsk,
 };
+use protocol_types::healing::LeftDown;
 use std::time::Duration;
 
 /// After this time, someone may be working on a crashed service, without having stopped it.

@@ -1,10 +1,11 @@
 //! How a service or a site last worked. It is stored on the host as JSON, so a new field needs a default.
 
-use crate::{logged::Shape, rules::timers::Timers};
-use protocol::{
-    service::{KnownRoles, SiteHistory, ports::KnownPorts},
-    types::time::Timestamp,
+use crate::{
+    life::{KnownRoles, SiteHistory, ports::KnownPorts},
+    logged::Shape,
+    rules::timers::Timers,
 };
+use protocol_types::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -8,12 +8,12 @@ use crate::{
     rules::state::Service,
     sample::CheckKind,
 };
-use protocol::types::{
+use protocol_changes::earlier;
+use protocol_types::{
     id::Name,
     service_status::ServiceStatus,
     time::{Now, Timestamp},
 };
-use protocol_changes::earlier;
 use std::{collections::BTreeMap, time::Duration};
 
 /// A failure so soon after a start is a failure of that start.

@@ -1,6 +1,6 @@
 //! The outputs of the watcher. Each text follows the name of the service or the site.
 
-use protocol::types::{service_status::ServiceStatus, verdict::Verdict};
+use protocol_types::{service_status::ServiceStatus, verdict::Verdict};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Health {

@@ -1,9 +1,7 @@
 //! Finds the units that are down although they have not crashed, and no person has stopped them.
 
-use protocol::{
-    service::{Ending, Phase, Purpose, ServiceFacts, ServiceHistory},
-    types::healing::LeftDown,
-};
+use crate::life::{Ending, Phase, Purpose, ServiceFacts, ServiceHistory};
+use protocol_types::healing::LeftDown;
 use std::time::Duration;
 
 /// Other units and scripts can start it so long after the boot.
@@ -79,7 +77,7 @@ impl DownLook<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use protocol::service::{End, Exit};
+    use crate::life::{End, Exit};
 
     /// Each flag is a word. The boot was complete after 10 seconds.
     fn reason(flags: &str) -> Option<LeftDown> {

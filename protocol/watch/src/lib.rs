@@ -3,6 +3,7 @@
 //! The host samples, stores and acts. This crate reads no clock and no file, so tests replay recorded inputs.
 //!
 //! - `sample` has the inputs. `logged` finds errors, shapes of lines and `requests` in logs.
+//! - [`life`] says whether a service has crashed, was stopped, loops or is frozen.
 //! - `good_state` is how a service last worked.
 //! - `rules` compare a sample with that state. Each difference is a `deviation`, which only evidence of health ends.
 //! - `service` applies the rules, and returns the `health` of a service.
@@ -25,6 +26,7 @@ mod hanging_requests;
 mod healing;
 mod health;
 mod left_down;
+pub mod life;
 mod logged;
 mod outage;
 mod past;

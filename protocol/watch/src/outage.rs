@@ -4,14 +4,12 @@
 
 use crate::{
     deviation::{Deviation, SAMPLE_EVERY, Signal},
+    life::SiteAnswer,
     results::{Check, Results},
     rules::state::Service,
     sample::CheckKind,
 };
-use protocol::{
-    service::SiteAnswer,
-    types::{id::Name, service_status::ServiceStatus, time::Now},
-};
+use protocol_types::{id::Name, service_status::ServiceStatus, time::Now};
 use std::{collections::BTreeMap, time::Duration};
 
 /// Later failures only belong together if one change has caused them.

@@ -1,6 +1,6 @@
 //! Remembers the earlier outages of a check, and what was done before the latest one ended.
 
-use protocol::types::{
+use protocol_types::{
     healing::{Cure, EarlierOutages},
     time::Timestamp,
 };

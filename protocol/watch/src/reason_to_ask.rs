@@ -1,6 +1,6 @@
 //! Why a person has to decide about a start, a restart or a reload.
 
-use protocol::service::ServiceState;
+use crate::life::ServiceState;
 use std::{fmt, net::SocketAddr};
 
 /// The text follows the name of the service.

@@ -2,7 +2,8 @@
 //!
 //! A deploy, scaling down and the end of a project remove containers too. Any other removal counts like a stop.
 
-use protocol::{service::expectations::ContainerOrigin, types::time::Timestamp};
+use crate::life::expectations::ContainerOrigin;
+use protocol_types::time::Timestamp;
 use std::time::Duration;
 
 /// A deploy with new names starts the next container at most this long before it removes the old one.

@@ -1,14 +1,12 @@
 //! Decides whether a start or a restart can help, once the cause of a failure is known. The `gate` decides about each step.
 
 use crate::{reason_to_ask::ReasonToAsk, search::restart::RestartFindings};
-use protocol::{
-    document::Probe,
-    types::{
-        report::{CheckDetails, SharedCause},
-        service_status::ServiceStatus,
-    },
-};
 use protocol_changes::Basis;
+use protocol_documents::Probe;
+use protocol_types::{
+    report::{CheckDetails, SharedCause},
+    service_status::ServiceStatus,
+};
 use std::time::Duration;
 
 /// A new agent has run each check of the recipes by then.

@@ -8,7 +8,7 @@ use crate::{
     past::Past,
     sample::{Cause, CheckKind, CheckResult},
 };
-use protocol::types::{
+use protocol_types::{
     healing::Cure,
     id::Name,
     service_status::ServiceStatus,

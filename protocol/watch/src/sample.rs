@@ -4,13 +4,11 @@
 
 use crate::{
     deviation::Client,
+    life::{Landing, PageFlaw, RoleMember, SiteAnswer},
     logged::{Logged, Shape},
     rules::timers::Timer,
 };
-use protocol::{
-    service::{Landing, PageFlaw, RoleMember, SiteAnswer},
-    types::{id::Name, service_status::ServiceStatus, time::Timestamp, verdict::Verdict},
-};
+use protocol_types::{id::Name, service_status::ServiceStatus, time::Timestamp, verdict::Verdict};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, net::SocketAddr, time::Duration};
 

@@ -4,6 +4,7 @@ use crate::{
     deviation::{Deviation, FREQUENT_GAP, LOADS_WITHIN, Signal},
     good_state::{GoodState, Route},
     health::Health,
+    life::Titles,
     requests::ALL,
     rules::{
         addresses, errors, processes, settings, site,
@@ -12,7 +13,6 @@ use crate::{
     },
     sample::{Clients, Sample, WorkSample},
 };
-use protocol::service::Titles;
 use std::{cmp::Reverse, time::Duration};
 
 /// The requests of a server say more than its other lines, for this long after the last one.

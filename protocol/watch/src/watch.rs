@@ -1,11 +1,11 @@
 //! The watcher of one host.
 
 use crate::{
-    deviation::Client,
-    deviation::{LOADS_WITHIN, Signal},
+    deviation::{Client, LOADS_WITHIN, Signal},
     good_state::GoodState,
     healing::{self, Stall, Suspect},
     health::Health,
+    life::Titles,
     outage,
     reason_to_ask::ReasonToAsk,
     requests::Tally,
@@ -23,18 +23,15 @@ use crate::{
     service,
     undo::Harm,
 };
-use protocol::{
-    codec,
-    service::Titles,
-    types::{
-        healing::{Cure, EarlierOutages},
-        id::Name,
-        report::OutagePart,
-        service_status::ServiceStatus,
-        time::{Now, Timestamp},
-    },
-};
 use protocol_changes::{ServiceNow, earlier};
+use protocol_types::{
+    codec,
+    healing::{Cure, EarlierOutages},
+    id::Name,
+    report::OutagePart,
+    service_status::ServiceStatus,
+    time::{Now, Timestamp},
+};
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -82,9 +79,8 @@ impl Watch {
         services: BTreeMap<String, GoodState>,
         failures: BTreeMap<Name, (Timestamp, Timestamp)>,
     ) -> Self {
-        let services = services
-            .into_iter()
-            .map(|(key, good)| (key, Service { good, ..Service::default() }));
+        let services =
+            services.into_iter().map(|(key, good)| (key, Service { good, ..Service::default() }));
         let checks = failures.into_iter().map(|(name, (passed_at, failed_at))| {
             (
                 name,

@@ -12,9 +12,9 @@ use protocol::{
     agent::{Input, Observation, output::Variables},
     document::{Check, Probe},
     record::Trigger,
-    service::Launch,
     types::{id::Name, report::CheckDetails, verdict::Verdict},
 };
+use protocol_watch::life::Launch;
 use std::time::Duration;
 use tokio::sync::mpsc;
 

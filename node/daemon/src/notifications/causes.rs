@@ -8,8 +8,7 @@ use node_host::{
 };
 use protocol::{
     agent::{Notification, WorkOrder},
-    document::{Notifier, command::Command},
-    explain::cause,
+    document::{Notifier, command::Command, error_lines},
     ledger::{incident::Incident, record_limits::OUTPUT_BYTES_MAX},
     record::attempt_report::AttemptReport,
     types::{id::IncidentId, outcome::Outcome},
@@ -67,7 +66,7 @@ pub(crate) async fn add_to_message(
     match answer {
         // Another host can send anything, so its text is shortened again.
         Ok(PeerResponse::Text(text)) => {
-            cause::lines(&text.replace(" / ", "\n"))
+            error_lines::lines(&text.replace(" / ", "\n"))
                 .into_iter()
                 .for_each(|cause| message.quote(notifier, &cause));
         }
@@ -91,7 +90,7 @@ pub(crate) async fn add_to_report(
     command: &Command,
     report: &mut AttemptReport,
 ) {
-    let unit = cause::unit_referred_to(&report.output)
+    let unit = error_lines::unit_referred_to(&report.output)
         .filter(|_| report.outcome.for_runbook() == Outcome::Failed);
     // Output is not signed, so it must not choose the journal that leaves this host.
     let is_named = |unit: &&str| {
@@ -146,5 +145,5 @@ async fn journal(
     }
     // With --since, --lines only takes the newest ones in reverse order.
     let text = ran.output.lines().rev().collect::<Vec<_>>().join("\n");
-    cause::lines(&mask.redact_log(&text))
+    error_lines::lines(&mask.redact_log(&text))
 }

@@ -17,11 +17,11 @@ use node_host::{
 use protocol::{
     agent::{Input, Work, WorkOrder, environment::JOIN_TOKEN},
     document::{
-        Argument, HttpCall, careful_steps::start_program, command::Command, privileges::StepSecrets,
+        Argument, HttpCall, careful_steps::start_program, command::Command,
+        privileges::StepSecrets, service_step::ServiceStep,
     },
     formats::attempts::Declined,
     record::attempt_report::AttemptReport,
-    service::ServiceStep,
     types::{id::Name, outcome::Outcome, refusal::Refusal},
 };
 use std::{collections::BTreeMap, time::Duration};

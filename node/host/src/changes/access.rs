@@ -3,7 +3,10 @@
 //! Such a user can replace a folder with a link at any moment. With that user's rights, the link leads nowhere new.
 
 use super::attributes::has_acl;
-use node_net::{accounts::{Group, User}, run_within};
+use node_net::{
+    accounts::{Group, User},
+    run_within,
+};
 use protocol_changes::UNDO_UNIT;
 use rustix::{
     fs::{Mode, OFlags},

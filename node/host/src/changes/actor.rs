@@ -1,7 +1,7 @@
 //! The process behind a change: its author, and the services that it is part of.
 
-use node_net::accounts::User;
 use crate::{managers::programs, services::members, system::processes};
+use node_net::accounts::User;
 use protocol_changes::{Author, Service, Services};
 use std::path::Path;
 

@@ -101,7 +101,11 @@ impl Git {
     }
 
     fn with_command<T>(&self, arguments: &[&str], run: impl FnOnce(&[&str]) -> T) -> T {
-        let home = self.owner.ids().and_then(|(uid, _)| node_net::accounts::User::with_id(uid)).map(|it| it.home);
+        let home = self
+            .owner
+            .ids()
+            .and_then(|(uid, _)| node_net::accounts::User::with_id(uid))
+            .map(|it| it.home);
         let (home, top) =
             (format!("HOME={}", home.as_deref().unwrap_or("/")), self.top.to_string_lossy());
         let start =

@@ -18,9 +18,11 @@ use crate::{
     system::{Facts, service_memory::wall_clock},
 };
 use node_disk::blocking::run_blocking;
-use protocol::service::{End, Exit, Phase};
 use protocol_changes::{Service, ServiceNow};
-use protocol_watch::{LogText, LogTimes, SiteRoute};
+use protocol_watch::{
+    LogText, LogTimes, SiteRoute,
+    life::{End, Exit, Phase},
+};
 use std::time::Duration;
 
 pub(super) const INVOLVED_MAX: usize = 10;

@@ -14,13 +14,12 @@ use crate::{
     system::Facts,
 };
 use node_disk::blocking::run_blocking;
-use protocol::{
-    document::command::Command,
-    explain::cause,
-    service::{Phase, ServiceHistory, ServiceState},
-};
+use protocol::document::{command::Command, error_lines};
 use protocol_changes::{Kind, Role, Service, Undo, log_lines};
-use protocol_watch::gate::is_untouchable;
+use protocol_watch::{
+    gate::is_untouchable,
+    life::{Phase, ServiceHistory, ServiceState},
+};
 use std::{
     path::Path,
     time::{Duration, SystemTime},
@@ -124,7 +123,7 @@ pub(super) async fn test(
     }
     let lines = lines.join("\n");
     let has_failed = matches!(ran.end, process::ExitReason::Exited(code) if code != 0);
-    Ok(has_failed.then(|| cause::excerpt(&lines).unwrap_or_else(|| ran.end.to_string())))
+    Ok(has_failed.then(|| error_lines::excerpt(&lines).unwrap_or_else(|| ran.end.to_string())))
 }
 
 /// Makes a service use the restored files. Returns what it has done, if anything.

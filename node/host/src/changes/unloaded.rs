@@ -25,9 +25,9 @@ use crate::{
     system::{Facts, service_memory::wall_clock},
 };
 use node_disk::blocking::run_blocking;
-use protocol::{service::Phase, types::time::Timestamp};
+use protocol::types::time::Timestamp;
 use protocol_changes::{LoadTimes, NewerFile, NextLoad, Root, Scope, Service, Undo};
-use protocol_watch::{TargetKind, gate::Unloaded};
+use protocol_watch::{TargetKind, gate::Unloaded, life::Phase};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs::Metadata,

@@ -13,9 +13,9 @@ use crate::{
 use protocol::{
     agent::Observation,
     document::{Check, spec::ContainerSpec},
-    service::{CrashLoop, Phase},
     types::verdict::Verdict,
 };
+use protocol_watch::life::{CrashLoop, Phase};
 
 /// A container that was removed after its crash may never return under that name.
 const MISSED_FOR: std::time::Duration = std::time::Duration::from_secs(86_400);

@@ -13,9 +13,9 @@ use crate::{
 use parking_lot::Mutex;
 use protocol::{
     document::{Check, Probe, spec::ServiceName},
-    service::{Absence, Launch, Sample, ServiceState},
     types::{health_report::STARTING, id::Name, verdict::Verdict},
 };
+use protocol_watch::life::{Absence, Launch, Sample, ServiceState};
 use std::{path::Path, sync::Arc, time::Duration};
 
 /// A check runs within this time after the end of its process.

@@ -16,10 +16,12 @@ use crate::{
 use protocol::{
     agent::Observation,
     document::Check,
-    service::{ANSWERS_WITHIN, CrashLoop, Sample, ServiceState},
     types::{service_status::ServiceStatus, verdict::Verdict},
 };
-use protocol_watch::{Effect, Health, ProgramFinding, Unlisted};
+use protocol_watch::{
+    Effect, Health, ProgramFinding, Unlisted,
+    life::{ANSWERS_WITHIN, CrashLoop, Sample, ServiceState},
+};
 use std::time::Duration;
 
 /// Since when its manager has not listed it.

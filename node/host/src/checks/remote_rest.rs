@@ -14,10 +14,8 @@ use crate::{
     system::Facts,
 };
 use parking_lot::Mutex;
-use protocol::{
-    document::{Check, Probe},
-    service::Phase,
-};
+use protocol::document::{Check, Probe};
+use protocol_watch::life::Phase;
 use std::{collections::BTreeMap, time::Duration};
 
 /// Most addresses have no socket unit, so their hosts are asked rarely.

@@ -1,4 +1,4 @@
-//! Adds the state of a service to the result of its check. `protocol::service` and the watcher have the rules.
+//! Adds the state of a service to the result of its check. `protocol_watch::life` and the watcher have the rules.
 
 use super::{
     bound_probe::{BoundRun, Probed},
@@ -21,13 +21,15 @@ use crate::{
 use protocol::{
     agent::{Observation, environment::LAST_CLOSED},
     document::{Check, Probe},
-    service::{Phase, Purpose, Sample, ServiceState},
     types::{
         healing::LeftDown, health_report::STARTING, id::IncidentId, report::CheckDetails,
         service_status::ServiceStatus, verdict::Verdict,
     },
 };
-use protocol_watch::{Effect, Health, Input, UnitFinding, UnitLook, awaits_boot};
+use protocol_watch::{
+    Effect, Health, Input, UnitFinding, UnitLook, awaits_boot,
+    life::{Phase, Purpose, Sample, ServiceState},
+};
 use std::{path::Path, time::Duration};
 
 /// The result of a check, with all that it has found.
@@ -379,7 +381,7 @@ async fn of_found_container(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use protocol::service::{End, Exit};
+    use protocol_watch::life::{End, Exit};
 
     #[test]
     fn person_is_told_of_a_failure_while_a_restart_is_expected() {

@@ -21,10 +21,11 @@ use crate::{
 use parking_lot::Mutex;
 use protocol::{
     document::{Check, Probe, Thresholds},
-    service::SiteAnswer,
     types::{service_status::ServiceStatus, verdict::Verdict},
 };
-use protocol_watch::{Effect, Health, Input, NextVisit, Reach, Sample, SiteSample, Visit};
+use protocol_watch::{
+    Effect, Health, Input, NextVisit, Reach, Sample, SiteSample, Visit, life::SiteAnswer,
+};
 use std::time::{Duration, Instant};
 
 /// Answers that are expensive to get again.

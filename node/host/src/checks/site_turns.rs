@@ -4,8 +4,7 @@
 
 use crate::sites::Site;
 use parking_lot::Mutex;
-use protocol::service::SiteAnswer;
-use protocol_watch::Visit;
+use protocol_watch::{Visit, life::SiteAnswer};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,

@@ -6,11 +6,11 @@ use crate::{
     services::uptime,
     sites::Site,
 };
-use protocol::{
-    service::{Landing, PageFlaw, SiteAnswer},
-    types::time::format_span,
+use protocol::types::time::format_span;
+use protocol_watch::{
+    Shape, Visit,
+    life::{Landing, PageFlaw, SiteAnswer},
 };
-use protocol_watch::{Shape, Visit};
 use regex::bytes::Regex;
 use reqwest::{
     Client, Response, StatusCode, Url,

@@ -8,12 +8,8 @@ use crate::{
     services::uptime,
     system::Facts,
 };
-use protocol::{
-    agent::Observation,
-    document::Check,
-    service::{CrashLoop, End},
-    types::verdict::Verdict,
-};
+use protocol::{agent::Observation, document::Check, types::verdict::Verdict};
+use protocol_watch::life::{CrashLoop, End};
 
 pub(super) async fn probe(
     facts: &Facts,

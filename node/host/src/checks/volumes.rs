@@ -1,7 +1,7 @@
 //! Remembers the volumes of `/etc/fstab` that were mounted, so that one is missed if a boot leaves it out.
 
 use crate::system::{Facts, mounts};
-use protocol::service::Expectations;
+use protocol_watch::life::Expectations;
 use std::path::Path;
 
 const KEY: &str = "volume ";

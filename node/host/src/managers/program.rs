@@ -4,10 +4,8 @@ use crate::{
     services::members::Members,
     system::service_memory::{uptime, wall_clock},
 };
-use protocol::{
-    service::{End, Exit, Phase, Purpose, ServiceFacts, ServiceRun},
-    types::time::Timestamp,
-};
+use protocol::types::time::Timestamp;
+use protocol_watch::life::{End, Exit, Phase, Purpose, ServiceFacts, ServiceRun};
 
 /// So much of the manager's own log is read.
 pub(super) const LOG_BYTES: u32 = 16 << 10;

@@ -13,8 +13,10 @@ use crate::{
     system::{Facts, service_memory::uptime},
 };
 use node_disk::blocking::run_blocking;
-use protocol::service::{Activity, Phase, ServiceFacts, ServiceHistory, ServiceRun, ServiceState};
-use protocol_watch::gate::Rival;
+use protocol_watch::{
+    gate::Rival,
+    life::{Activity, Phase, ServiceFacts, ServiceHistory, ServiceRun, ServiceState},
+};
 use std::{net::Ipv4Addr, sync::Arc};
 
 #[derive(Debug)]

@@ -15,8 +15,7 @@ use crate::system::{
     sockets,
 };
 use node_net::accounts::User;
-use protocol::service::Phase;
-use protocol_watch::{BootGap, gate::Rival};
+use protocol_watch::{BootGap, gate::Rival, life::Phase};
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},

@@ -1,7 +1,7 @@
 //! The only part of a job's output that may leave its host: its error, without the values that the job was given.
 
 use crate::changes::given::add_files_of_job;
-use protocol::explain::cause::is_error;
+use protocol::document::error_lines::is_error;
 use protocol_changes::{Given, History, Host, Passwords, State, Undo};
 
 const LINES_MAX: usize = 3;

@@ -1,12 +1,14 @@
 //! Waits for the end of a process, and decides whether it was a crash.
 
-use super::descriptor::readable;
-use super::kill_events::{KillEvents, is_fatal};
+use super::{
+    descriptor::readable,
+    kill_events::{KillEvents, is_fatal},
+};
 use crate::system::{
     Facts,
     processes::{self, Process},
 };
-use protocol::service::End;
+use protocol_watch::life::End;
 use rustix::{
     io::Errno,
     process::{Pid, PidfdFlags, pidfd_open},

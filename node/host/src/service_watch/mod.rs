@@ -14,9 +14,13 @@ pub(crate) mod targets;
 use crate::{
     checks::CheckRun,
     containers::{Container, ContainerError},
-    managers::engines::service::{record, record_removal},
-    managers::systemd::{Event, unit::Unit},
-    managers::{engines, systemd::ActiveState},
+    managers::{
+        engines::{
+            self,
+            service::{record, record_removal},
+        },
+        systemd::{ActiveState, Event, unit::Unit},
+    },
     system::Facts,
 };
 use exits::Watched;
@@ -28,9 +32,9 @@ use protocol::{
         Check, Probe,
         spec::{ContainerSpec, UnitSpec},
     },
-    service::End,
     types::{health_report::STARTING, id::Name, verdict::Verdict},
 };
+use protocol_watch::life::End;
 use std::{
     collections::BTreeMap,
     sync::{Arc, OnceLock},

@@ -6,7 +6,7 @@ use crate::{
     system::{processes, sockets},
 };
 use node_disk::blocking::run_blocking;
-use protocol::service::{Activity, Listener};
+use protocol_watch::life::{Activity, Listener};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,

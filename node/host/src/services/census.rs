@@ -8,7 +8,7 @@ use crate::system::{
     processes::{self, time_of},
     sockets::{self, Queues},
 };
-use protocol::service::{Origin, RoleMember};
+use protocol_watch::life::{Origin, RoleMember};
 use rustix::time::{ClockId, clock_gettime};
 use std::{
     cmp::Reverse,

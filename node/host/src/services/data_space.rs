@@ -5,7 +5,7 @@
 use super::configuration::changed_at;
 use crate::system::{Facts, filesystems};
 use node_disk::blocking::run_blocking;
-use protocol::service::{DataSpace, ServiceHistory};
+use protocol_watch::life::{DataSpace, ServiceHistory};
 use std::{
     fs,
     path::Path,

@@ -5,11 +5,11 @@ use crate::{
     managers::{engines::listing, programs, systemd::left_down::left_down},
     system::{FRESH, Facts},
 };
-use protocol::{
-    service::{Phase, Purpose, ServiceFacts, ServiceHistory},
-    types::healing::LeftDown,
+use protocol::types::healing::LeftDown;
+use protocol_watch::{
+    gate::{Intent, Rival, Tenants},
+    life::{Phase, Purpose, ServiceFacts, ServiceHistory},
 };
-use protocol_watch::gate::{Intent, Rival, Tenants};
 use std::{path::Path, time::Duration};
 
 #[derive(Debug)]

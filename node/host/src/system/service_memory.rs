@@ -8,14 +8,14 @@ use node_disk::{
     durable_file::{PRIVATE, read_if_present, write_durably},
 };
 use parking_lot::Mutex;
-use protocol::{
-    service::{CrashLoop, Expectations, ServiceHistory},
-    types::{
-        id::Name,
-        time::{Now, Timestamp},
-    },
+use protocol::types::{
+    id::Name,
+    time::{Now, Timestamp},
 };
-use protocol_watch::{Health, Input, Sample, Watch};
+use protocol_watch::{
+    Health, Input, Sample, Watch,
+    life::{CrashLoop, Expectations, ServiceHistory},
+};
 use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 use std::{

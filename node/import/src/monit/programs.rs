@@ -16,9 +16,9 @@ use protocol::{
         careful_steps::{REPAIR, START_WITH},
         spec::ServiceName,
     },
-    service::{IMPORTED_SCRIPT, only_started_by},
     types::time::parse_span,
 };
+use protocol_watch::life::{IMPORTED_SCRIPT, only_started_by};
 use std::collections::BTreeSet;
 use toml_edit::Value;
 

@@ -306,7 +306,8 @@ impl<U: Unchanged> Ledger<U> {
     }
 
     pub fn evidence_takers(&self) -> BTreeMap<IncidentId, PeerId> {
-        let taker = |incident: &Incident<U>| Some((incident.id, incident.evidence.as_ref()?.taken_by));
+        let taker =
+            |incident: &Incident<U>| Some((incident.id, incident.evidence.as_ref()?.taken_by));
         self.incidents.values().filter_map(taker).collect()
     }
 

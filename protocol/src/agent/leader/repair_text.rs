@@ -4,7 +4,7 @@ use super::{notification_facts::RAN_MAX, notification_text::one_line};
 use crate::{
     agent::context::AgentContext,
     document::{
-        Step,
+        Step, error_lines,
         repair::{heals_unasked, is_for_backend},
     },
     explain::{self, cause},
@@ -201,7 +201,7 @@ impl AgentContext {
         if attempt.report.as_ref().and_then(cause::why_declined).is_some() {
             return None;
         }
-        let lines = cause::lines(&output);
+        let lines = error_lines::lines(&output);
         let is_repeated = lines.is_some() && lines.as_deref() == cause;
         let output = one_line(&lines.unwrap_or(output));
         let why = |alone: &str| if output.is_empty() { alone.to_owned() } else { output.clone() };

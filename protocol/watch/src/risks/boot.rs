@@ -1,6 +1,6 @@
 //! Finds the services that a reboot would not bring back.
 
-use protocol::types::risk::{Risk, RiskId, RiskKind};
+use protocol_types::risk::{Risk, RiskId, RiskKind};
 
 /// How a unit gets started.
 #[derive(Debug, Clone, Default)]

@@ -1,7 +1,7 @@
 //! Says when clients will refuse a chain of certificates.
 
 use super::roughly;
-use protocol::types::{
+use protocol_types::{
     risk::{Risk, RiskId, RiskKind},
     time::Timestamp,
 };

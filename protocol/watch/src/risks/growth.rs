@@ -3,13 +3,11 @@
 //! Backups and logs come and go. So a trend only counts once it is well above all earlier peaks.
 
 use super::roughly;
-use protocol::{
-    anomaly::forecast::Trend,
-    types::{
-        perfdata::Range,
-        risk::{Risk, RiskId, RiskKind},
-        time::Timestamp,
-    },
+use protocol_learning::forecast::Trend;
+use protocol_types::{
+    perfdata::Range,
+    risk::{Risk, RiskId, RiskKind},
+    time::Timestamp,
 };
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, time::Duration};

@@ -8,7 +8,7 @@ pub(crate) mod boot;
 pub(crate) mod certificates;
 pub(crate) mod growth;
 
-use protocol::types::risk::{Risk, RiskId};
+use protocol_types::risk::{Risk, RiskId};
 use std::{collections::BTreeMap, time::Duration};
 
 /// Until then, someone may still be at work.
@@ -35,7 +35,7 @@ impl Ripening {
 /// Such as `3 days`.
 fn roughly(span: Duration) -> String {
     match span.as_secs().div_ceil(3_600) {
-        hours @ ..48 => protocol::text::counted(hours, "hour"),
+        hours @ ..48 => protocol_types::text::counted(hours, "hour"),
         hours => format!("{} days", hours / 24),
     }
 }

@@ -7,7 +7,7 @@ use crate::{
     deviation::{Client, Signal},
     health::Effect,
 };
-use protocol::types::time::{Now, Timestamp};
+use protocol_types::time::{Now, Timestamp};
 use std::time::Duration;
 
 /// A client may need this long to connect again after a restart of its backend.

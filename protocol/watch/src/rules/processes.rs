@@ -4,19 +4,15 @@ use super::state::{Around, Service};
 use crate::{
     deviation::{Deviation, Signal},
     health::{Effect, Fault, Health},
+    life::{ANSWERS_WITHIN, RoleFault, STUCK_MIN},
     sample::{PortSample, WorkSample},
 };
-use protocol::{
-    service::{ANSWERS_WITHIN, RoleFault},
-    types::time::Now,
-};
+use protocol_types::time::Now;
 use std::{collections::BTreeSet, net::SocketAddr, time::Duration};
 
 const PORT_RETURNS_WITHIN: Duration = Duration::from_secs(18);
 /// A server that has never served may still be starting.
 const STARTS_WITHIN: Duration = Duration::from_secs(600);
-/// Some programs use a port as a lock, and never accept. Their queue holds fewer connections.
-const STUCK_MIN: u32 = 3;
 /// A queue that stays long, but is not stuck for this time, is that of a busy server.
 const MOVES_FOR: Duration = Duration::from_secs(300);
 /// A watchdog with at most this time comes first for a suspended process. It is that of systemd's own services.

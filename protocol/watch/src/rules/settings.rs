@@ -4,9 +4,9 @@ use super::state::{Around, Service};
 use crate::{
     deviation::{LOADS_WITHIN, Signal},
     health::Effect,
+    life::Rejection,
     sample::{Complaint, Run, WorkSample},
 };
-use protocol::service::Rejection;
 use std::time::Duration;
 
 const EDITED_WITHIN: Duration = Duration::from_secs(600);

@@ -7,13 +7,11 @@ use super::{
 use crate::{
     deviation::{LOADS_WITHIN, RARE_EVENTS_MIN, SAMPLE_EVERY, Signal},
     health::{Effect, Health},
+    life::{Landing, PageFlaw, SiteAnswer, SiteFinding, Titles},
     logged::is_of_error,
     sample::{Reach, SiteSample, Visit},
 };
-use protocol::{
-    service::{Landing, PageFlaw, SiteAnswer, SiteFinding, Titles},
-    types::time::{Now, format_span},
-};
+use protocol_types::time::{Now, format_span};
 use std::time::Duration;
 
 /// A host sends at most one request in this time to all its sites that are well.

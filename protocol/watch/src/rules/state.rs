@@ -3,19 +3,17 @@
 use crate::{
     deviation::{Deviation, Deviations},
     good_state::GoodState,
+    life::{Backlog, Wakeups},
     logged::Shape,
     requests::Tally,
     results::Results,
     sample::{Loads, Visit},
 };
-use protocol::{
-    service::{Backlog, Wakeups},
-    types::{
-        id::Name,
-        time::{Now, Timestamp},
-    },
-};
 use protocol_changes::earlier;
+use protocol_types::{
+    id::Name,
+    time::{Now, Timestamp},
+};
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -4,7 +4,7 @@
 //! is told from a deadlock, however little each step does.
 
 use crate::{deviation::SAMPLE_EVERY, results::Times, sample::WorkSample};
-use protocol::types::time::Timestamp;
+use protocol_types::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},

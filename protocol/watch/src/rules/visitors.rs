@@ -7,10 +7,10 @@ use crate::{
     deviation::{Deviation, EVENTS_MIN, LOADS_WITHIN, RARE_EVENTS_MIN, SAMPLE_EVERY, Signal},
     good_state::Route,
     health::Effect,
+    life::SiteAnswer,
     requests::{ALL, Counts, GAVE_UP, ROUTES_MAX},
     sample::WorkSample,
 };
-use protocol::service::SiteAnswer;
 use protocol_changes::earlier;
 use std::time::Duration;
 

@@ -1,11 +1,11 @@
 //! Says which ports, disks and servers the errors of the involved services point to.
 
 use super::Search;
-use protocol::types::report::Server;
 use protocol_changes::{
     Kind, Mentions, Role, ServiceNow, Undo,
     log_lines::{ports_in, server_in},
 };
+use protocol_types::report::Server;
 use std::collections::BTreeSet;
 
 /// The things that the host should look at.

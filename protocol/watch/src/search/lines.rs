@@ -3,8 +3,9 @@
 //! The usual errors of the good state don't apply here. A refused connection to a backend is harmless during each
 //! deploy, and is still the best lead in an outage. So only the lines from right before the failure count as usual.
 
-use protocol::{explain::cause, types::time::Timestamp};
 use protocol_changes::{Failure, Service, earlier, log_lines};
+use protocol_documents::error_lines;
+use protocol_types::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -72,21 +73,23 @@ impl LogText {
     pub fn new_lines(&self, summary: &str, is_down: bool) -> (Vec<String>, Option<String>) {
         // systemd's lines are known by the name of the unit, which cleaning removes.
         let recent: Vec<&str> =
-            without_help(&self.recent).filter(|line| !cause::is_generic(line)).collect();
+            without_help(&self.recent).filter(|line| !error_lines::is_generic(line)).collect();
         let mut lines = log_lines::new_lines(&recent.join("\n"), &self.usual, summary);
-        lines.retain(|line| is_down || cause::is_error(line));
+        lines.retain(|line| is_down || error_lines::is_error(line));
         // The place of an error is often in the line before it.
         let is_place = |line: &str| {
             line.starts_with(">>>") || (line.contains(" line ") && !line.starts_with("File "))
         };
-        let own =
-            lines.iter().map(String::as_str).filter(|line| cause::is_error(line) || is_place(line));
+        let own = lines
+            .iter()
+            .map(String::as_str)
+            .filter(|line| error_lines::is_error(line) || is_place(line));
         let mut own: Vec<&str> = own.filter(|line| !log_lines::is_of_visitor(line)).collect();
         // A server repeats its advice at each start.
         own.retain(|line| is_down || !line.starts_with("WARNING "));
         // A running service logs one error for each request, so its earlier lines are no context.
         own.drain(..if is_down { 0 } else { own.len().saturating_sub(1) });
-        let quote = cause::excerpt(&own.join("\n"));
+        let quote = error_lines::excerpt(&own.join("\n"));
         (lines, quote)
     }
 }

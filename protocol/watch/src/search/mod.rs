@@ -16,8 +16,8 @@ pub(crate) mod restart;
 pub(crate) mod routes;
 pub(crate) mod trail;
 
-use protocol::types::time::Timestamp;
 use protocol_changes::Services;
+use protocol_types::time::Timestamp;
 use routes::SiteRoute;
 
 /// A failing check, and what its host has recorded.

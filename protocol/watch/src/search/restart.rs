@@ -5,8 +5,8 @@ use super::{
     routes::{Backend, ServerKind, SiteRoute},
 };
 use crate::{healing::Suspect, reason_to_ask::ReasonToAsk};
-use protocol::types::report::Server;
 use protocol_changes::ServiceNow;
+use protocol_types::report::Server;
 use std::{collections::BTreeSet, net::IpAddr};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 
 use super::host::{Host, fails, name};
 use crate::*;
-use protocol::types::{id::PeerId, service_status::ServiceStatus};
+use protocol_types::{id::PeerId, service_status::ServiceStatus};
 
 fn client() -> Client {
     Client { peer: PeerId::from_random(7), check: name("sites:shop") }

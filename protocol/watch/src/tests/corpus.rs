@@ -1,7 +1,7 @@
 //! Replays the inputs that real agents have recorded. `tests/faults.md` says how they get into `tests/corpus/watch`.
 
 use crate::{requests::digest, *};
-use protocol::types::{
+use protocol_types::{
     id::Name,
     time::{Now, Timestamp},
     verdict::Verdict,
@@ -81,7 +81,7 @@ impl Recording {
                         CheckKind::Program => it.effect().is_some()
                             || result.status
                                 == Some(
-                                    protocol::types::service_status::ServiceStatus::AnswersWrongly,
+                                    protocol_types::service_status::ServiceStatus::AnswersWrongly,
                                 ),
                         CheckKind::Written
                         | CheckKind::State

@@ -1,13 +1,14 @@
 //! Replays the situations in which a start or a restart has done harm, and those that must still need no one.
 
-use crate::{gate::*, *};
-use protocol::{
-    service::{
+use crate::{
+    gate::*,
+    life::{
         End, Exit, Phase, Purpose, ServiceFacts, ServiceHistory,
         ServiceState::{self, *},
     },
-    types::healing::LeftDown,
+    *,
 };
+use protocol_types::healing::LeftDown;
 use std::time::Duration;
 
 const CRASH: End = End {

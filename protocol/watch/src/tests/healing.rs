@@ -1,11 +1,8 @@
 //! A service that serves no one is told from its look-alikes, and an outage remembers its cure.
 
 use super::host::{Host, name};
-use crate::*;
-use protocol::{
-    service::SiteAnswer,
-    types::{healing::Cure, service_status::ServiceStatus, verdict::Verdict},
-};
+use crate::{life::SiteAnswer, *};
+use protocol_types::{healing::Cure, service_status::ServiceStatus, verdict::Verdict};
 use std::time::Duration;
 
 const SHOP: &str = "http://shop";

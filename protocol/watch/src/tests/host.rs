@@ -1,13 +1,13 @@
 //! A host with the service `app`, which is sampled every ten seconds.
 
-use crate::*;
-use protocol::{
-    service::{Landing, SiteAnswer},
-    types::{
-        id::Name,
-        service_status::ServiceStatus,
-        time::{Now, Timestamp},
-    },
+use crate::{
+    life::{Landing, SiteAnswer},
+    *,
+};
+use protocol_types::{
+    id::Name,
+    service_status::ServiceStatus,
+    time::{Now, Timestamp},
 };
 use std::time::Duration;
 

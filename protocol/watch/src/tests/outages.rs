@@ -2,7 +2,7 @@
 
 use super::host::{Host, name};
 use crate::*;
-use protocol::types::{report::OutagePart, service_status::ServiceStatus::*};
+use protocol_types::{report::OutagePart, service_status::ServiceStatus::*};
 
 type Check = (&'static str, CheckKind, &'static str);
 const SHOP: Check = ("sites:shop", CheckKind::Site, "nginx");
@@ -111,10 +111,7 @@ fn errors_from_before_the_repair_of_another_check_confirm_nothing() {
     for goes_on in [false, true] {
         let mut host = Host::new();
         let look = |host: &mut Host, has_error: bool| {
-            let visit = Some(Visit {
-                answer: protocol::service::SiteAnswer::Status(200),
-                ..Visit::default()
-            });
+            let visit = Some(Visit { answer: life::SiteAnswer::Status(200), ..Visit::default() });
             let errors = Vec::from_iter(has_error.then(|| "Permission denied".to_owned()));
             host.pass(5);
             let sample =

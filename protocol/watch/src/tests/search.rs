@@ -1,8 +1,8 @@
 //! The search for a cause finds the right backend, and spares it if the cause lies elsewhere.
 
 use crate::*;
-use protocol::types::{report::Server, time::Timestamp};
 use protocol_changes::{Service, ServiceNow, Services};
+use protocol_types::{report::Server, time::Timestamp};
 use std::net::IpAddr;
 
 const PASSED_AT: Timestamp = Timestamp::from_millis(1_800_000_000_000);

@@ -2,7 +2,7 @@
 
 use super::host::{Host, fails, name};
 use crate::*;
-use protocol::types::service_status::ServiceStatus;
+use protocol_types::service_status::ServiceStatus;
 use std::time::Duration;
 
 const DENIED: &str = "ERROR cannot send mail: Permission denied";
@@ -303,7 +303,7 @@ fn stuck_queue_only_ends_when_it_drains() {
 
 #[test]
 fn suspended_process_is_left_to_a_watchdog_until_that_was_due() {
-    use protocol::service::{Origin, RoleMember};
+    use crate::life::{Origin, RoleMember};
     for (watchdog, expected) in [(None, 20), (Some(180), 200), (Some(3_600), 20)] {
         let mut host = Host::new();
         host.sample.run.watchdog = watchdog.map(Duration::from_secs);

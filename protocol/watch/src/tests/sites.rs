@@ -1,8 +1,8 @@
 //! Sites that hang, or answer with an error page and a good status.
 
 use super::host::{Host, fails, name};
-use crate::*;
-use protocol::{service::SiteAnswer, types::service_status::ServiceStatus};
+use crate::{life::SiteAnswer, *};
+use protocol_types::service_status::ServiceStatus;
 use std::time::Duration;
 
 const SHOP: &str = "http://shop";

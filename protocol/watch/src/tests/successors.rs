@@ -1,8 +1,7 @@
 //! A working site leaves its configuration.
 
 use super::host::{Host, fails, name};
-use crate::*;
-use protocol::service::SiteAnswer;
+use crate::{life::SiteAnswer, *};
 
 const SHOP: &str = "http://shop";
 

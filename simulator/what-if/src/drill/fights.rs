@@ -9,9 +9,8 @@ use super::{
 };
 use crate::script::{Script, check_says, row};
 use protocol::{
-    document::{Mode, Probe, Runbook, Step},
+    document::{Mode, Probe, Runbook, Step, service_step::ServiceStep},
     drill_report::{Surprise, SurpriseKind},
-    service::ServiceStep,
     types::id::Name,
 };
 use std::time::Duration;

@@ -12,12 +12,12 @@ use node_host::{
 use protocol::{
     agent::service_steps::{is_free_to_act, may_heal},
     document::Probe,
-    service::{Phase, ServiceState},
     types::healing::{RepairClaim, RepairKind},
 };
 use protocol_watch::{
     ReasonToAsk, Suspect,
     gate::{Case, Consent, Evidence, Fact, Failure, Halt, LastLook, Permit, Question, Wish},
+    life::{Phase, ServiceState},
 };
 use std::{collections::BTreeSet, time::Duration};
 

@@ -21,15 +21,19 @@ use node_host::{
 };
 use protocol::{
     agent::{WorkOrder, output::Variables, standing_approvals::approvals_in_place_of_a_person},
-    document::{Check, Probe, parse::standing_approval::StandingApproval, spec::ServiceName},
-    explain::cause,
+    document::{
+        Check, Probe, error_lines,
+        parse::standing_approval::StandingApproval,
+        service_step::{ServiceAction, ServiceStep, StepTarget},
+        spec::ServiceName,
+    },
     record::attempt_report::AttemptReport,
-    service::{Phase, ServiceAction, ServiceStep, StepTarget},
     types::{outcome::Outcome, verdict::Verdict},
 };
 use protocol_watch::{
     TargetKind,
     gate::{Permit, Wish},
+    life::Phase,
 };
 use targets::Wanted;
 
@@ -263,7 +267,7 @@ impl Repair<'_> {
     async fn excerpt(&self, name: &str, log: Result<String, String>) -> Option<String> {
         let mask = crate::outgoing::mask_for(self.daemon, vec![name.to_owned()]).await;
         let log = mask.and_then(|mask| Ok(mask.redact_log(&log?)));
-        cause::excerpt(
+        error_lines::excerpt(
             &log.inspect_err(|why| tracing::info!(why, "the log of a service can't be read"))
                 .ok()?,
         )

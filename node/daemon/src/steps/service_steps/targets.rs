@@ -8,11 +8,13 @@ use node_host::{
     services::{ContainerService, ProgramService, Target, UnitService, uptime},
 };
 use protocol::{
-    document::Probe,
-    service::{Phase, ServiceAction, ServiceState},
+    document::{Probe, service_step::ServiceAction},
     types::verdict::Verdict,
 };
-use protocol_watch::gate::Wish;
+use protocol_watch::{
+    gate::Wish,
+    life::{Phase, ServiceState},
+};
 
 /// The action of a step, and whether it is `revive` or `heal`.
 pub(super) type Wanted = (ServiceAction, bool);

@@ -9,7 +9,7 @@ use node_host::{
     services::{Unfinished, UnitService},
     steps::supervisor::StepOrder,
 };
-use protocol::{service::ServiceAction, types::outcome::Outcome};
+use protocol::{document::service_step::ServiceAction, types::outcome::Outcome};
 
 impl Repair<'_> {
     /// `revives` says that the step is `revive`. `done` is the output after a success.

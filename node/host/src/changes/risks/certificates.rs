@@ -10,7 +10,7 @@ use crate::{
 };
 use futures::{StreamExt, stream};
 use protocol::{
-    explain::cause,
+    document::error_lines,
     types::{risk::Risk, time::Timestamp},
 };
 use protocol_watch::{Certificate, Expiry};
@@ -135,7 +135,7 @@ async fn risks(look: &Look<'_>, running: &[Running]) -> Result<Vec<Risk>, String
         }
         let name = &expiry.certificate.name;
         let error = if newer.is_none() { renewal_error(name, port.as_ref()).await? } else { None };
-        let error = error.and_then(|it| cause::excerpt(&look.policy.mask.redact_log(&it)));
+        let error = error.and_then(|it| error_lines::excerpt(&look.policy.mask.redact_log(&it)));
         let newer = newer.as_deref().zip(port.as_ref().map(|it| it.reload.clone()));
         risks.push(expiry.risk(
             port.as_ref().map_or(name, |it| &it.subject),

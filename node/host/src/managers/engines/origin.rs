@@ -6,8 +6,8 @@ use super::{
     listing::{self, Containers},
 };
 use crate::system::{FRESH, Facts, service_memory::wall_clock};
-use protocol::{service::expectations::ContainerOrigin, types::time::Timestamp};
-use protocol_watch::{Files, Removal, RemovalLook};
+use protocol::types::time::Timestamp;
+use protocol_watch::{Files, Removal, RemovalLook, life::expectations::ContainerOrigin};
 use reqwest::Method;
 use std::{io, time::UNIX_EPOCH};
 

@@ -8,7 +8,7 @@ use crate::{
     managers::systemd::journal,
     system::{Facts, processes::Process, service_memory::uptime},
 };
-use protocol::service::{Ending, ServiceRun};
+use protocol_watch::life::{Ending, ServiceRun};
 use serde::Deserialize;
 use std::time::Duration;
 

@@ -14,7 +14,7 @@ use crate::{
 };
 use jiff::Timestamp;
 use node_disk::blocking::run_blocking;
-use protocol::service::{End, Exit, Phase, Purpose, ServiceFacts, ServiceHistory, ServiceRun};
+use protocol_watch::life::{End, Exit, Phase, Purpose, ServiceFacts, ServiceHistory, ServiceRun};
 use std::time::Duration;
 
 /// A signal that was sent this long before the end of a container may have caused it.

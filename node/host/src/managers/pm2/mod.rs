@@ -10,10 +10,8 @@ use crate::system::{
     processes::Process,
     service_memory::wall_clock,
 };
-use protocol::{
-    service::{Exit, Phase, Purpose},
-    types::time::Timestamp,
-};
+use protocol::types::time::Timestamp;
+use protocol_watch::life::{Exit, Phase, Purpose};
 use rustix::fs::{Mode, OFlags};
 use serde::{
     Deserialize,
@@ -209,7 +207,7 @@ fn logged(line: &str, [app, stop]: &[String; 2]) -> Option<Logged> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use protocol::service::{ServiceHistory, ServiceState::*};
+    use protocol_watch::life::{ServiceHistory, ServiceState::*};
 
     #[test]
     fn log_tells_a_stop_from_a_crash() {

@@ -4,10 +4,8 @@ use super::program::{
     LOG_BYTES, Logged, ManagerError, PROGRAMS_MAX, Program, ended, exit_of_signal, last_exit,
 };
 use crate::system::{owner::Owner, processes::Process};
-use protocol::{
-    service::{Exit, Phase},
-    types::time::Timestamp,
-};
+use protocol::types::time::Timestamp;
+use protocol_watch::life::{Exit, Phase};
 use roxmltree::{Document, Node};
 use std::{path::Path, time::Duration};
 

@@ -5,7 +5,7 @@
 //! unit that is down, never appears in them.
 
 use super::unit::{ActiveState, RunResult, UnitState};
-use protocol::service::Ending;
+use protocol_watch::life::Ending;
 use std::{collections::BTreeMap, time::Duration};
 
 /// Instances and transient units come and go.

@@ -1,7 +1,7 @@
-//! Translates the properties of a unit into the facts that `protocol::service` judges.
+//! Translates the properties of a unit into the facts that `protocol_watch::life` judges.
 
 use super::unit::{ActiveState, RunResult, UnitState};
-use protocol::service::{End, Ending, Exit, Phase, Purpose, ServiceFacts};
+use protocol_watch::life::{End, Ending, Exit, Phase, Purpose, ServiceFacts};
 use std::{path::Path, time::Duration};
 
 // The values of `ExecMainCode`; see waitid(2).
@@ -160,7 +160,7 @@ impl UnitState {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use protocol::service::{ServiceHistory, ServiceState::*};
+    use protocol_watch::life::{ServiceHistory, ServiceState::*};
 
     #[test]
     fn fall_is_neither_started_nor_forgotten_after_a_restart_of_the_agent() {

@@ -9,11 +9,11 @@ use crate::{
     services::configuration::changed_at,
     system::{Facts, package_managers, processes, service_memory::uptime},
 };
-use protocol::{
-    service::{Ending, history::forget_restarts_of_boot},
-    types::healing::LeftDown,
+use protocol::types::healing::LeftDown;
+use protocol_watch::{
+    DownLook,
+    life::{Ending, history::forget_restarts_of_boot},
 };
-use protocol_watch::DownLook;
 use std::{
     fs,
     time::{Duration, SystemTime},

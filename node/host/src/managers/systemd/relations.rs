@@ -5,8 +5,7 @@ use super::{
     error::SystemdError,
     unit::{ActiveState, UnitState},
 };
-use protocol::service::Ending;
-use protocol_watch::gate::Rival;
+use protocol_watch::{gate::Rival, life::Ending};
 
 #[derive(Default)]
 pub(super) struct Relations {

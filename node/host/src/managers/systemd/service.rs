@@ -17,13 +17,11 @@ use crate::{
     },
 };
 use node_disk::blocking::run_blocking;
-use protocol::{
-    document::command::Command,
-    service::{
-        Activity, Ending, Phase, Purpose, ServiceAction, ServiceFacts, ServiceHistory, ServiceRun,
-    },
+use protocol::document::{command::Command, service_step::ServiceAction};
+use protocol_watch::{
+    gate::Rival,
+    life::{Activity, Ending, Phase, Purpose, ServiceFacts, ServiceHistory, ServiceRun},
 };
-use protocol_watch::gate::Rival;
 use serde::{Deserialize, Serialize};
 use std::{net::Ipv4Addr, sync::Arc, time::Duration};
 use tokio::time::sleep;
@@ -115,7 +113,7 @@ pub(crate) struct UnitInputs {
 
 #[cfg(test)]
 impl UnitInputs {
-    pub(crate) fn replay(&self) -> (String, protocol::service::ServiceState) {
+    pub(crate) fn replay(&self) -> (String, protocol_watch::life::ServiceState) {
         let Self { ref properties, is_named, lacks_dependency, ref history, now } = *self;
         let state = match properties.as_str() {
             Some(text) => super::systemctl::parse(text).expect("systemctl has written it"),

@@ -1,6 +1,6 @@
 //! The properties of a unit; see org.freedesktop.systemd1(5). One that its type or version lacks has its default.
 
-use protocol::service::Ending;
+use protocol_watch::life::Ending;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::time::Duration;

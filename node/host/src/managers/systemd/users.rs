@@ -9,8 +9,10 @@ use crate::{
     managers::program::{ManagerError, Program},
     system::service_memory::uptime,
 };
-use protocol::service::{Phase, Purpose, ServiceRun};
-use protocol_watch::gate::Rival;
+use protocol_watch::{
+    gate::Rival,
+    life::{Phase, Purpose, ServiceRun},
+};
 use std::{collections::BTreeSet, path::Path};
 
 pub(crate) fn lingers(user: &str) -> bool {

@@ -1,7 +1,7 @@
 //! Combines the result of a probe with the state of its service.
 
 use super::state::ServiceState;
-use crate::types::{service_status::ServiceStatus, verdict::Verdict};
+use protocol_types::{service_status::ServiceStatus, verdict::Verdict};
 use std::time::Duration;
 
 /// A service that runs, but doesn't answer yet, counts as starting for this long.
@@ -77,7 +77,9 @@ impl Sample {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use {ServiceState as State, ServiceStatus as Status, Verdict::*};
+    use ServiceState as State;
+    use ServiceStatus as Status;
+    use Verdict::*;
 
     fn judge(
         result: Verdict,

@@ -15,9 +15,6 @@ pub(crate) const EPHEMERAL: u16 = 32_768;
 /// Below this, a port is a standard one, and clients can't know of another.
 const UNPRIVILEGED: u16 = 1_024;
 
-/// Some programs use a port as a lock, and never accept. Their queue holds fewer connections.
-pub(super) const STUCK_MIN: u32 = 3;
-
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct KnownPorts {
@@ -29,8 +26,6 @@ pub struct KnownPorts {
     moved: BTreeSet<u16>,
     #[serde(skip)]
     new: BTreeMap<u16, Duration>,
-    #[serde(skip)]
-    waiting: u32,
 }
 
 impl KnownPorts {
@@ -69,12 +64,6 @@ impl KnownPorts {
             self.loaded = loaded;
         }
         missing
-    }
-
-    /// Returns whether connections have piled up since the last look.
-    pub fn record_queue(&mut self, waiting: u32) -> bool {
-        let before = std::mem::replace(&mut self.waiting, waiting);
-        before > 0 && waiting >= before.max(STUCK_MIN)
     }
 }
 
@@ -127,15 +116,5 @@ mod tests {
         let mut ports = known(&[40_000]);
         record(&mut ports, &[5005], 0, 40);
         assert!(record(&mut ports, &[], 0, 70).is_empty());
-    }
-
-    #[test]
-    fn only_a_queue_that_piles_up_is_stuck() {
-        let is_stuck = |queues: [u32; 2]| {
-            let mut ports = KnownPorts::default();
-            queues.map(|waiting| ports.record_queue(waiting))[1]
-        };
-        assert!(is_stuck([2, 6]) && is_stuck([6, 6]));
-        assert!(!is_stuck([0, 50]) && !is_stuck([50, 20]) && !is_stuck([2, 2]));
     }
 }

@@ -1,7 +1,10 @@
 //! Notices a queue of connections that never drains. That of a busy server goes up and down, or stays the same.
 
-use super::{activity::IDLE_PARTS, ports::STUCK_MIN};
+use super::activity::IDLE_PARTS;
 use std::time::Duration;
+
+/// Some programs use a port as a lock, and never accept. Their queue holds fewer connections.
+pub(crate) const STUCK_MIN: u32 = 3;
 
 const IDLE_FOR: Duration = Duration::from_secs(18);
 

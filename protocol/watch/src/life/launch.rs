@@ -4,10 +4,8 @@
 //! hosts. So the host notes who runs the service while the check passes, and asks that manager when it fails.
 
 use super::state::{Phase, ServiceState};
-use crate::{
-    document::{Runbook, command::Command, spec::ServiceName},
-    types::id::Name,
-};
+use protocol_documents::{Runbook, command::Command, spec::ServiceName};
+use protocol_types::id::Name;
 
 /// Each script of `hearten import monit` begins like this.
 pub const IMPORTED_SCRIPT: &str = "exec /bin/sh <<'END'\nruns() ";
@@ -96,7 +94,7 @@ impl Absence<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::service::{End, Exit};
+    use crate::life::{End, Exit};
     use std::time::Duration;
 
     #[test]

@@ -9,8 +9,7 @@
 //! - `status` combines that state with the result of a probe.
 //! - `launch` tells a stop from a crash if a runbook has its own start program.
 //! - `expectations` says whether people would miss a service.
-//! - `ports`, `roles`, `backlog`, `rejection`, `site`, `landing` and `titles` are parts of the rules of `protocol-watch`.
-//! - `step` is the command with which a recipe asks for a start or a restart. The gate in `protocol-watch` decides.
+//! - `ports`, `roles`, `backlog`, `rejection`, `site`, `landing` and `titles` are parts of the rules.
 
 mod activity;
 mod backlog;
@@ -24,7 +23,6 @@ mod roles;
 pub(crate) mod site;
 mod state;
 mod status;
-mod step;
 #[cfg(test)]
 mod tests;
 mod titles;
@@ -32,15 +30,15 @@ mod wakeups;
 
 pub use activity::{Activity, Listener};
 pub use backlog::Backlog;
+pub(crate) use backlog::STUCK_MIN;
 pub use expectations::Expectations;
 pub use history::{CrashLoop, DataSpace, Ending, ServiceHistory, ServiceRun};
 pub use landing::Landing;
 pub use launch::{Absence, IMPORTED_SCRIPT, Launch, only_started_by};
 pub use rejection::Rejection;
 pub use roles::{KnownRoles, Origin, RoleFault, RoleMember};
-pub use site::{PageErrors, PageFlaw, SiteAnswer, SiteFinding, SiteHistory};
+pub use site::{PageFlaw, SiteAnswer, SiteFinding, SiteHistory};
 pub use state::{End, Exit, Phase, Purpose, ServiceFacts, ServiceState};
 pub use status::{ANSWERS_WITHIN, Sample};
-pub use step::{ServiceAction, ServiceStep, StepTarget};
 pub use titles::Titles;
 pub use wakeups::Wakeups;

@@ -3,7 +3,7 @@
 //! The agent carries it out itself. It has the history of the service, and the installed program may be
 //! older than the agent. An agent that doesn't know the command fails the step, which does no harm.
 
-use crate::document::{
+use crate::{
     careful_steps::is_built_in,
     command::Command,
     repair::{Repair, RepairCommand},
@@ -61,5 +61,30 @@ impl ServiceStep {
             StepTarget::Unit { name: name.clone(), configuration: paths.to_vec() }
         });
         Ok(Self { action, target, heals })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn step_names_one_unit_and_absolute_paths() {
+        let parse = |line: &str| {
+            ServiceStep::parse(&line.split(' ').map(str::to_owned).collect::<Vec<_>>())
+        };
+        let target =
+            StepTarget::Unit { name: "a".to_owned(), configuration: vec!["/etc/a".to_owned()] };
+        assert_eq!(
+            parse("hearten repair restart a /etc/a"),
+            Ok(ServiceStep { action: ServiceAction::Restart, target, heals: false })
+        );
+        for wrong in ["start", "stop a", "start a b", "start a*"] {
+            assert!(
+                parse(&format!("hearten repair {wrong}"))
+                    .unwrap_err()
+                    .contains("hearten help recipes")
+            );
+        }
     }
 }

@@ -1,6 +1,6 @@
 //! What a host has learned to expect of a service or a site. It lasts across reboots.
 
-use crate::types::{recurrence::Recurrence, time::Timestamp};
+use protocol_types::{recurrence::Recurrence, time::Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 

@@ -237,23 +237,6 @@ fn probe_of_a_recipe_reports_only_a_crash_that_lasts() {
 }
 
 #[test]
-fn step_names_one_unit_and_absolute_paths() {
-    let parse =
-        |line: &str| ServiceStep::parse(&line.split(' ').map(str::to_owned).collect::<Vec<_>>());
-    let target =
-        StepTarget::Unit { name: "a".to_owned(), configuration: vec!["/etc/a".to_owned()] };
-    assert_eq!(
-        parse("hearten repair restart a /etc/a"),
-        Ok(ServiceStep { action: ServiceAction::Restart, target, heals: false })
-    );
-    for wrong in ["start", "stop a", "start a b", "start a*"] {
-        assert!(
-            parse(&format!("hearten repair {wrong}")).unwrap_err().contains("hearten help recipes")
-        );
-    }
-}
-
-#[test]
 fn late_crash_does_not_end_a_loop() {
     let mut history = seen();
     for (at, restarts) in [0, 100, 350, 600, 970].into_iter().zip(0..) {
