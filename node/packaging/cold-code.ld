@@ -19,7 +19,8 @@ SECTIONS {
     .text._R*10serde_core*2de*5impls*5alloc*11collections*5btree*3map*8BTreeMap*14protocol_types*3job*5JobId*15protocol_ledger*4jobs*
     .text._R*10serde_core*2de*5impls*5alloc*5boxed*3Box*16protocol_records*14trust_document*13TrustDocument*11Deserialize*11deserialize*10serde_json*
     .text._R*10serde_core*2de*5impls*5alloc*5boxed*3Box*16protocol_records*14trust_document*13TrustDocument*11Deserialize*11deserialize*5serde*
-    .text._R*10serde_json*2de*10from_trait*4read*9SliceRead*9node_host*
+    .text._R*10serde_json*2de*10from_trait*4read*9SliceRead*11node_system*
+    .text._R*10serde_json*2de*10from_trait*4read*9SliceRead*12node_changes*
     .text._R*10serde_json*2de*12Deserializer*4read*6IoRead*
     .text._R*10serde_json*2de*12Deserializer*4read*7StrRead*10serde_core*2de*12Deserializer*18deserialize_struct*
     .text._R*10serde_json*2de*12Deserializer*4read*9SliceRead*10serde_core*2de*12Deserializer*15deserialize_map*
@@ -177,7 +178,7 @@ SECTIONS {
     .text._R*3std*12backtrace_rs*9symbolize*5gimli*5Cache*
     .text._R*3std*12backtrace_rs*9symbolize*5gimli*7Context*
     .text._R*3std*3sys*9backtrace*28___rust_begin_short_backtrace*4node*
-    .text._R*3std*3sys*9backtrace*28___rust_begin_short_backtrace*9node_host*7changes*7watcher*
+    .text._R*3std*3sys*9backtrace*28___rust_begin_short_backtrace*12node_changes*7watcher*
     .text._R*3std*4sync*4mpmc*4zero*
     .text._R*3std*4sync*4mpmc*5array*
     .text._R*3std*6thread*6scoped*5scope*
@@ -203,7 +204,7 @@ SECTIONS {
     .text._R*4core*3num*3imp*7flt2dec*
     .text._R*4core*3ops*8function*5impls*16protocol_changes*
     .text._R*4core*3ptr*9drop_glue*5alloc*11collections*5btree*3map*8IntoIter*3ops*
-    .text._R*4core*3ptr*9drop_glue*9node_host*9notifiers*
+    .text._R*4core*3ptr*9drop_glue*12node_actions*9notifiers*
     .text._R*4core*3ptr*9drop_glue*9simulator*5world*
     .text._R*4core*4cell*4once*
     .text._R*4core*4iter*7sources*7from_fn*6FromFn*4node*
@@ -276,11 +277,11 @@ SECTIONS {
     .text._R*4core*6future*6future*3pin*3Pin*5alloc*5boxed*3Box*11node_daemon*6checks*13service_pages*
     .text._R*4core*6future*6future*3pin*3Pin*5alloc*5boxed*3Box*11node_daemon*6guards*
     .text._R*4core*6future*6future*3pin*3Pin*5alloc*5boxed*3Box*11node_daemon*7changes*
-    .text._R*4core*6future*6future*3pin*3Pin*5alloc*5boxed*3Box*9node_host*6checks*17missing_container*
-    .text._R*4core*6future*6future*3pin*3Pin*5alloc*5boxed*3Box*9node_host*7changes*5risks*9own_tests*
-    .text._R*4core*6future*6future*3pin*3Pin*5alloc*5boxed*3Box*9node_host*7changes*7Changes*
-    .text._R*4core*6future*6future*3pin*3Pin*5alloc*5boxed*3Box*9node_host*7changes*8unloaded*
-    .text._R*4core*6future*6future*3pin*3Pin*9node_host*5steps*
+    .text._R*4core*6future*6future*3pin*3Pin*5alloc*5boxed*3Box*11node_probes*6checks*17missing_container*
+    .text._R*4core*6future*6future*3pin*3Pin*5alloc*5boxed*3Box*12node_changes*5risks*9own_tests*
+    .text._R*4core*6future*6future*3pin*3Pin*5alloc*5boxed*3Box*12node_changes*7Changes*
+    .text._R*4core*6future*6future*3pin*3Pin*5alloc*5boxed*3Box*12node_changes*8unloaded*
+    .text._R*4core*6future*6future*3pin*3Pin*12node_actions*5steps*
     .text._R*4core*6future*7poll_fn*6PollFn*11node_daemon*7effects*
     .text._R*4core*6future*7poll_fn*6PollFn*11node_daemon*9diagnosis*
     .text._R*4http*6header*4name*14StandardHeader*
@@ -386,11 +387,11 @@ SECTIONS {
     .text._R*5serde*7private*2de*19FlatMapDeserializer*
     .text._R*5serde*7private*2de*7content*19ContentDeserializer*
     .text._R*5serde*7private*2de*7content*22ContentRefDeserializer*
-    .text._R*5tokio*4time*7timeout*7Timeout*9node_host*6checks*3dns*
-    .text._R*5tokio*4time*7timeout*7Timeout*9node_host*8managers*8programs*
-    .text._R*5tokio*4time*7timeout*7Timeout*9node_host*9notifiers*
+    .text._R*5tokio*4time*7timeout*7Timeout*11node_probes*6checks*3dns*
+    .text._R*5tokio*4time*7timeout*7Timeout*11node_system*8managers*8programs*
+    .text._R*5tokio*4time*7timeout*7Timeout*12node_actions*9notifiers*
     .text._R*5tokio*7runtime*4park*16CachedParkThread*8block_on*
-    .text._R*5tokio*7runtime*4task*3raw*4poll*8blocking*4task*12BlockingTask*9node_host*8services*
+    .text._R*5tokio*7runtime*4task*3raw*4poll*8blocking*4task*12BlockingTask*11node_system*8services*
     .text._R*5tokio*7runtime*4task*3raw*4poll*8blocking*4task*12BlockingTask*9node_http*
     .text._R*5tokio*7runtime*4task*3raw*8shutdown*8blocking*
     .text._R*5tokio*7runtime*4task*7harness*11cancel_task*8blocking*
@@ -467,72 +468,72 @@ SECTIONS {
     .text._R*9consensus*5store*7salvage*
     .text._R*9crossterm*5event*
     .text._R*9jiff_core*2tz*
-    .text._R*9node_host*10connection*8starttls*
-    .text._R*9node_host*5fence*5Calls*
-    .text._R*9node_host*5sites*10containers*
-    .text._R*9node_host*5sites*11apache_dump*
-    .text._R*9node_host*5sites*5caddy*
-    .text._R*9node_host*5sites*5nginx*
-    .text._R*9node_host*5sites*6Server*
-    .text._R*9node_host*5sites*6apache*
-    .text._R*9node_host*5sites*7traefik*
-    .text._R*9node_host*5sites*8firewall*
-    .text._R*9node_host*5steps*10supervisor*
-    .text._R*9node_host*6checks*14http_redirects*
-    .text._R*9node_host*6checks*3tls*
-    .text._R*9node_host*6checks*4http*
-    .text._R*9node_host*6checks*4site*3ask*
-    .text._R*9node_host*6checks*4site*5probe*
-    .text._R*9node_host*6checks*4work*5probe*
-    .text._R*9node_host*6checks*7program*
-    .text._R*9node_host*6checks*7service*7of_unit*
-    .text._R*9node_host*6checks*8launched*
-    .text._R*9node_host*6checks*8log_file*
-    .text._R*9node_host*6system*14service_memory*13ServiceMemory*6update*
-    .text._R*9node_host*7changes*11replacement*11Replacement*
-    .text._R*9node_host*7changes*12release_link*
-    .text._R*9node_host*7changes*13investigation*13Investigation*
-    .text._R*9node_host*7changes*13package_files*6update*
-    .text._R*9node_host*7changes*13service_files*
-    .text._R*9node_host*7changes*4scan*4read*
-    .text._R*9node_host*7changes*5risks*7sandbox*
-    .text._R*9node_host*7changes*5risks*9own_tests*
-    .text._R*9node_host*7changes*5roots*
-    .text._R*9node_host*7changes*6access*6Writer*3run*7restore*
-    .text._R*9node_host*7changes*6images*
-    .text._R*9node_host*7changes*7Changes*16with_latest_runs*
-    .text._R*9node_host*7changes*7Changes*4load*
-    .text._R*9node_host*7changes*7Changes*7compare*
-    .text._R*9node_host*7changes*7holders*
-    .text._R*9node_host*7changes*7restore*
-    .text._R*9node_host*7changes*8archives*
-    .text._R*9node_host*7changes*8checkout*
-    .text._R*9node_host*7changes*8contract*
-    .text._R*9node_host*7changes*8involved*
-    .text._R*9node_host*7changes*8recorder*8Recorder*13search_owners*
-    .text._R*9node_host*7changes*8recorder*8Recorder*4scan*
-    .text._R*9node_host*7changes*8unloaded*
-    .text._R*9node_host*7plugins*13phase_results*
-    .text._R*9node_host*7plugins*9run_phase*
-    .text._R*9node_host*8evidence*6tables*
-    .text._R*9node_host*8evidence*9take_with*
-    .text._R*9node_host*8managers*15program_service*
-    .text._R*9node_host*8managers*7engines*10definition*
-    .text._R*9node_host*8managers*7engines*7listing*5Entry*2of*
-    .text._R*9node_host*8managers*7engines*7service*
-    .text._R*9node_host*8managers*7engines*9container*
-    .text._R*9node_host*8managers*7systemd*10connection*10Connection*
-    .text._R*9node_host*8managers*7systemd*14journal_stream*13JournalStream*3run*
-    .text._R*9node_host*8managers*7systemd*3bus*3Bus*
-    .text._R*9node_host*8managers*7systemd*3bus*8Received*9arguments*
-    .text._R*9node_host*8managers*7systemd*4unit*1__*
-    .text._R*9node_host*8managers*7systemd*7service*
-    .text._R*9node_host*8services*4work*
-    .text._R*9node_host*8services*7serving*
-    .text._R*9node_host*8services*8activity*
-    .text._R*9node_host*8services*8progress*
-    .text._R*9node_host*8services*9listeners*11UnitSockets*
-    .text._R*9node_host*9notifiers*
+    .text._R*11node_system*10connection*8starttls*
+    .text._R*12node_actions*5fence*5Calls*
+    .text._R*11node_system*5sites*10containers*
+    .text._R*11node_system*5sites*11apache_dump*
+    .text._R*11node_system*5sites*5caddy*
+    .text._R*11node_system*5sites*5nginx*
+    .text._R*11node_system*5sites*6Server*
+    .text._R*11node_system*5sites*6apache*
+    .text._R*11node_system*5sites*7traefik*
+    .text._R*11node_system*5sites*8firewall*
+    .text._R*12node_actions*5steps*10supervisor*
+    .text._R*11node_probes*6checks*14http_redirects*
+    .text._R*11node_probes*6checks*3tls*
+    .text._R*11node_probes*6checks*4http*
+    .text._R*11node_probes*6checks*4site*3ask*
+    .text._R*11node_probes*6checks*4site*5probe*
+    .text._R*11node_probes*6checks*4work*5probe*
+    .text._R*11node_probes*6checks*7program*
+    .text._R*11node_probes*6checks*7service*7of_unit*
+    .text._R*11node_probes*6checks*8launched*
+    .text._R*11node_probes*6checks*8log_file*
+    .text._R*11node_system*5facts*14service_memory*13ServiceMemory*6update*
+    .text._R*12node_changes*11replacement*11Replacement*
+    .text._R*12node_changes*12release_link*
+    .text._R*12node_changes*13investigation*13Investigation*
+    .text._R*12node_changes*13package_files*6update*
+    .text._R*12node_changes*13service_files*
+    .text._R*12node_changes*4scan*4read*
+    .text._R*12node_changes*5risks*7sandbox*
+    .text._R*12node_changes*5risks*9own_tests*
+    .text._R*12node_changes*5roots*
+    .text._R*11node_system*6access*6Writer*3run*12node_changes*7restore*
+    .text._R*12node_changes*6images*
+    .text._R*12node_changes*7Changes*16with_latest_runs*
+    .text._R*12node_changes*7Changes*4load*
+    .text._R*12node_changes*7Changes*7compare*
+    .text._R*12node_changes*7holders*
+    .text._R*12node_changes*7restore*
+    .text._R*12node_changes*8archives*
+    .text._R*12node_changes*8checkout*
+    .text._R*12node_changes*8contract*
+    .text._R*12node_changes*8involved*
+    .text._R*12node_changes*8recorder*8Recorder*13search_owners*
+    .text._R*12node_changes*8recorder*8Recorder*4scan*
+    .text._R*12node_changes*8unloaded*
+    .text._R*11node_probes*7plugins*13phase_results*
+    .text._R*11node_probes*7plugins*9run_phase*
+    .text._R*12node_actions*8evidence*6tables*
+    .text._R*12node_actions*8evidence*9take_with*
+    .text._R*11node_system*8managers*15program_service*
+    .text._R*11node_system*8managers*7engines*10definition*
+    .text._R*11node_system*8managers*7engines*7listing*5Entry*2of*
+    .text._R*11node_system*8managers*7engines*7service*
+    .text._R*11node_system*8managers*7engines*9container*
+    .text._R*11node_system*8managers*7systemd*10connection*10Connection*
+    .text._R*11node_system*8managers*7systemd*14journal_stream*13JournalStream*3run*
+    .text._R*11node_system*8managers*7systemd*3bus*3Bus*
+    .text._R*11node_system*8managers*7systemd*3bus*8Received*9arguments*
+    .text._R*11node_system*8managers*7systemd*4unit*1__*
+    .text._R*11node_system*8managers*7systemd*7service*
+    .text._R*11node_system*8services*4work*
+    .text._R*11node_system*8services*7serving*
+    .text._R*11node_system*8services*8activity*
+    .text._R*11node_system*8services*8progress*
+    .text._R*11node_system*8services*9listeners*11UnitSockets*
+    .text._R*12node_actions*9notifiers*
     .text._R*9node_http*10body_limit*
     .text._R*9node_http*12integrations*10alerts_api*4take*
     .text._R*9node_http*12integrations*5gotel*6format*

@@ -5,7 +5,8 @@
 //! - [`node_disk`]: files that survive a crash.
 //! - `node_events`: alert events in JSON.
 //! - [`node_net`]: QUIC and keys.
-//! - [`node_host`]: processes, checks, steps, notifications and evidence.
+//! - [`node_system`] reads the host. [`node_probes`], [`node_changes`] and [`node_actions`] check it, record its changes,
+//!   and act on it.
 //! - [`node_setup`]: the configuration, the data directory, creating and joining a mesh.
 //! - `node_recipes`: the shipped checks and repairs, and the rules that recognize their services.
 //! - `node_import`: translates the configuration of Monit, cron and NRPE.

@@ -1,7 +1,7 @@
 //! The exit codes for the errors of other crates.
 
 use crate::{Exit, Failure};
-use node_host::evidence::error::EvidenceError;
+use node_actions::evidence::error::EvidenceError;
 use node_net::JoinError;
 use node_setup::SetupError;
 

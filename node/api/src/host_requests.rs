@@ -1,6 +1,6 @@
 //! The requests on the control socket that are about this host. No remote machine can send them.
 
-use node_host::changes::UndoRequest;
+use node_changes::UndoRequest;
 use protocol::{
     agent::local_pause::holders::PauseChange,
     history::Period,

@@ -1,7 +1,7 @@
 //! The fields of the [messages between agents](crate::peer_messages) that are about services.
 
 use crate::views::service::LogEnd;
-use node_host::changes::comparison::{Digests, LineDigest};
+use node_changes::comparison::{Digests, LineDigest};
 use protocol::{
     document::template::Facts,
     ledger::incident::NotificationKind,

@@ -10,13 +10,10 @@ use crate::{
     stream_problem::StreamProblem,
     upgrade::{UpgradeRequest, UpgradeState},
 };
-use node_host::{
-    changes::{Diagnosis, description::ServiceDescription},
-    checks::tools::SocketState,
-    evidence::archive::BundleKind,
-    survey::Survey,
-};
+use node_actions::evidence::archive::BundleKind;
+use node_changes::{Diagnosis, description::ServiceDescription};
 use node_net::{Contacts, JoinBinding};
+use node_probes::{checks::tools::SocketState, survey::Survey};
 use protocol::{
     agent::{
         Assignment,

@@ -19,20 +19,22 @@ use crate::{
     upgrade::launcher::Launch,
 };
 use consensus::Consensus;
-use node_agent::{clock::Clock, shared_agent::SharedAgent};
-use node_host::{
-    attempt_journal::Journal,
-    checks::tools::{HostInfo, Tools},
-    evidence::archive::Archive,
-    http_client::HttpClient,
-    plugins::phase_results::Plugins,
-    secrets::{MeshSecrets, Secrets},
-    service_watch::ServiceWatch,
-    steps::spare::SpareSupervisor,
-    system::Facts,
+use node_actions::{
+    attempt_journal::Journal, evidence::archive::Archive, steps::spare::SpareSupervisor,
 };
+use node_agent::{clock::Clock, shared_agent::SharedAgent};
 use node_net::{Book, Contact, Net, identity::PeerKey};
+use node_probes::{
+    checks::tools::{HostInfo, Tools},
+    plugins::phase_results::Plugins,
+    service_watch::ServiceWatch,
+};
 use node_setup::pinned_trust::PinnedTrust;
+use node_system::{
+    facts::Facts,
+    http_client::HttpClient,
+    secrets::{MeshSecrets, Secrets},
+};
 use parking_lot::{Mutex, MutexGuard};
 use protocol::{
     agent::{Agent, Input, RaftStatus},
@@ -114,8 +116,8 @@ pub(crate) struct HostParts {
     /// The part of `secrets` that comes from the mesh.
     pub(crate) mesh_secrets: MeshSecrets,
     pub(crate) journal: Arc<Mutex<Journal>>,
-    pub(crate) changes: node_host::changes::Changes,
-    pub(crate) risks: node_host::changes::risks::RiskSearch,
+    pub(crate) changes: node_changes::Changes,
+    pub(crate) risks: node_changes::risks::RiskSearch,
     pub(crate) spare_supervisor: Arc<SpareSupervisor>,
     /// Steps share it, and `hearten undo` needs it alone.
     pub(crate) turn_to_act: tokio::sync::RwLock<()>,
@@ -156,7 +158,7 @@ pub(crate) struct EvidenceParts {
 /// What the agent knows about its own health.
 pub(crate) struct MonitoringParts {
     /// Measures the agent for its self-checks.
-    pub(crate) self_checks: Arc<dyn node_host::checks::tools::Own>,
+    pub(crate) self_checks: Arc<dyn node_probes::checks::tools::Own>,
     pub(crate) problems: Problems,
     /// Recent elections and replication lag, for the self-checks.
     pub(crate) recent_elections: Arc<Mutex<RecentElections>>,

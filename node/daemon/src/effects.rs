@@ -12,9 +12,10 @@ use crate::{
     steps::run_step,
     test_hooks,
 };
+use node_actions::{attempt_journal::Recorded, notifiers::webhook};
 use node_api::peer_messages::PeerRequest;
 use node_disk::blocking::run_blocking;
-use node_host::{attempt_journal::Recorded, environment::Environment, notifiers::webhook};
+use node_system::environment::Environment;
 use protocol::record::{Entry, Record};
 
 use protocol::{

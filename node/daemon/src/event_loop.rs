@@ -11,9 +11,9 @@ use crate::{
 };
 use node_agent::{clock::Clock, shared_agent::SharedAgent};
 use node_disk::blocking::run_blocking;
-use node_host::secrets::MeshSecrets;
 use node_net::{Book, Contacts, identity::PeerKey};
 use node_setup::{known_hosts, pinned_trust::PinnedTrust};
+use node_system::secrets::MeshSecrets;
 use protocol::{
     agent::{Input, Observation, Output, TICK},
     record::Record,

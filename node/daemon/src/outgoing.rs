@@ -1,7 +1,7 @@
 //! The places where a text of this host enters a report or the log. They take it only as [`Redacted`].
 
 use crate::context::Daemon;
-use node_host::{
+use node_system::{
     process::bounded_output::beginning,
     secrets::{Mask, passwords::Redacted},
 };

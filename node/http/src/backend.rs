@@ -109,7 +109,11 @@ pub trait Backend: Send + Sync {
     async fn found_services(&self) -> Vec<FoundService>;
 
     /// How busy a host is, and what no check sees there. `None` without an answer in this time.
-    async fn survey(&self, _host: PeerId, _within: Duration) -> Option<node_host::survey::Survey> {
+    async fn survey(
+        &self,
+        _host: PeerId,
+        _within: Duration,
+    ) -> Option<node_probes::survey::Survey> {
         None
     }
 
@@ -118,7 +122,7 @@ pub trait Backend: Send + Sync {
         &self,
         _incident: IncidentId,
         _within: Duration,
-    ) -> Option<node_host::changes::Diagnosis> {
+    ) -> Option<node_changes::Diagnosis> {
         None
     }
 

@@ -4,7 +4,7 @@
 //! in `/proc`, which takes milliseconds to read.
 
 use node_disk::blocking::run_blocking;
-use node_host::system::{socket_diagnostics::tcp_socket, sockets};
+use node_system::facts::{socket_diagnostics::tcp_socket, sockets};
 use std::net::SocketAddr;
 use tokio::net::TcpStream;
 

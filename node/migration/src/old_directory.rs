@@ -1,14 +1,15 @@
 //! Reads a data directory of format 1, and copies its files.
 
 use crate::{MigrationError, old_ledger::OldLedger, write};
+use node_actions::evidence::store::{self, Bundle};
 use node_disk::durable_file::{create_private_dir, read_if_present};
-use node_host::evidence::store::{self, Bundle};
 use node_net::identity::PeerKey;
 use node_setup::{SetupError, config::Config, data_dir};
-use protocol::formats::format_1;
 use protocol::{
     anomaly::CheckModels,
-    codec, text,
+    codec,
+    formats::format_1,
+    text,
     types::id::{IncidentId, PeerId},
 };
 use protocol_compat::files::{FileKind, upgrade};

@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn each_user_has_the_groups_that_the_c_library_finds() {
+    fn each_user_has_the_groups_that_id_prints() {
         assert_eq!(User::name_of(0), "root");
         for user in User::all() {
             let printed = Command::new("id").args(["-G", "--", &user.name]).output().unwrap();

@@ -2,7 +2,7 @@
 
 use crate::recipe::{Recipe, Values};
 use data_encoding::HEXLOWER;
-use node_host::{
+use node_system::{
     inventory::{self, Inventory},
     services::BoundAddress,
 };

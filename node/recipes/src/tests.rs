@@ -1,8 +1,9 @@
-use crate::replacement::{self, Renewal};
 use crate::{
-    Existing, Host, HostReport, Plan, Recipe, Trial, findings, load, plan, recipe::SHIPPED,
+    Existing, Host, HostReport, Plan, Recipe, Trial, findings, load, plan,
+    recipe::SHIPPED,
+    replacement::{self, Renewal},
 };
-use node_host::inventory::{Inventory, Listeners};
+use node_system::inventory::{Inventory, Listeners};
 use protocol::{
     document::{
         Document, Mode,

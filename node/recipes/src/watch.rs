@@ -1,7 +1,7 @@
 //! Writes the documents of `hearten watch`.
 
 use crate::plan::Existing;
-use node_host::{http_client::parse_url, inventory::is_plain};
+use node_system::{http_client::parse_url, inventory::is_plain};
 use protocol::document::{Check, bundle::Source, spec::ServiceName};
 
 const NAME_BYTES_MAX: usize = 44;

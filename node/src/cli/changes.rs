@@ -14,7 +14,7 @@ use node_api::{
         envelope::SCHEMA,
     },
 };
-use node_host::changes::{
+use node_changes::{
     Store,
     listing::{ChangeRow, EventRow, Listing, list},
     loads_text,

@@ -9,12 +9,10 @@ use super::{
     undo::confirm,
 };
 use node_api::{Exit, Failure, views::unified_diff};
-use node_host::survey::{
-    crontabs::{self, why_left_alone},
-    is_own_job,
-};
 use node_import::{CrontabEdit, WatchedJob, unwatched_crontab, watched_crontab};
+use node_probes::survey::is_own_job;
 use node_recipes::Existing;
+use node_system::crontabs::{self, why_left_alone};
 use protocol::{
     document::{bundle::Source, source_text::removal},
     types::document_key::DocumentKind,

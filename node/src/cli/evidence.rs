@@ -12,15 +12,15 @@ use super::{
     session::{Operator, Session},
     signing::ORDER_HOLDS,
 };
+use node_actions::evidence::{
+    attachment::{Attachment, PART_BYTES},
+    store::Bundle,
+};
 use node_api::{
     Exit, Failure, Query, Request,
     views::{EvidenceTextView, IncidentRow, envelope::SCHEMA},
 };
 use node_disk::durable_file::{PRIVATE, write_durably};
-use node_host::evidence::{
-    attachment::{Attachment, PART_BYTES},
-    store::Bundle,
-};
 use protocol::{
     record::evidence_request::{EvidenceRequest, SignedEvidenceRequest},
     types::id::IncidentId,

@@ -65,7 +65,7 @@ pub(super) fn cron_options(
         user,
         is_of_the_system,
         known_users: node_net::accounts::User::all().into_iter().map(|it| it.name).collect(),
-        time_zone: node_host::system::time_zone(),
+        time_zone: node_system::facts::time_zone(),
         program: program.map_err(|error| Failure::new(Exit::Failed, error.to_string()))?,
     })
 }

@@ -12,8 +12,8 @@ use node_api::{
     Exit, Failure,
     job_socket::{self, JobReport},
 };
+use node_changes::job_quote::job_quote;
 use node_daemon::job_spool;
-use node_host::process::job_quote::job_quote;
 use node_import::{command_words, job_programs};
 use protocol::types::job::{BODY_BYTES_MAX, Signal};
 use std::{ffi::OsString, panic::resume_unwind, path::Path, thread, time::SystemTime};

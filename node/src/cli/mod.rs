@@ -107,9 +107,10 @@ use arguments::{
 };
 use clap::{CommandFactory, FromArgMatches};
 use failures::failure;
+use node_actions::steps::launcher;
 use node_api::{Exit, Failure, Query, Request, views::CountersView};
 use node_daemon::logging::{self, LogFormat};
-use node_host::{process::watchdog, steps::launcher};
+use node_system::process::watchdog;
 use protocol::{
     record::operator_command::Action,
     types::document_key::{DocumentKey, DocumentKind},

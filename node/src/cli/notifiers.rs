@@ -7,13 +7,13 @@ use super::{
     notifier_list, prompt, secrets,
     session::Session,
 };
+use node_actions::notifiers;
 use node_api::{
     Exit, Failure, Query, Request,
     views::{DocumentRow, MeshView, NotifierTestView, PeerRow, secrets::of_notifier, small_mesh},
 };
-use node_host::{
+use node_system::{
     http_client::HttpClient,
-    notifiers,
     secrets::{MeshSecrets, Secrets, Texts},
 };
 use protocol::{

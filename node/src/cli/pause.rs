@@ -119,7 +119,7 @@ fn send(
     ends_all: bool,
 ) -> Result<(Option<Pause>, &'static str), Failure> {
     pause.validate().map_err(|why| Failure::new(Exit::Usage, why.to_string()))?;
-    let (data, ancestors) = (session.data(), node_host::system::ancestors::own_ancestors());
+    let (data, ancestors) = (session.data(), node_system::facts::ancestors::own_ancestors());
     let caller = PauseCaller { ancestors, has_terminal: std::io::stdin().is_terminal() };
     let change = PauseChange { pause: pause.clone(), is_quiet, caller, ends_all };
     let is_manual = pause.source == PauseSource::Manual;

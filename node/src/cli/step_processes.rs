@@ -5,12 +5,10 @@
 
 use super::{arguments::GuardOptions, failures::failure, format};
 use clap::Parser;
+use node_actions::steps::supervisor;
 use node_api::{Exit, Failure};
 use node_daemon::logging::{self, LogFormat};
-use node_host::{
-    process::watchdog::{self, Guarded, WatchdogConfig},
-    steps::supervisor,
-};
+use node_system::process::watchdog::{self, Guarded, WatchdogConfig};
 use std::{env::args_os, time::Duration};
 
 #[derive(Parser)]

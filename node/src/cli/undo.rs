@@ -10,7 +10,7 @@ use node_api::{
     host_requests::HostRequest,
     views::envelope::{SCHEMA, read},
 };
-use node_host::changes::{UndoItem, UndoPreview, UndoRequest};
+use node_changes::{UndoItem, UndoPreview, UndoRequest};
 use serde_json::json;
 use std::path::{Path, PathBuf};
 

@@ -2,7 +2,7 @@
 
 use super::{cluster::Stage, narrator::Narrator};
 use anyhow::{Context, ensure};
-use node_host::changes::{WatchedFolder, folder::risks_of_folder};
+use node_changes::{WatchedFolder, folder::risks_of_folder};
 use std::{
     fs,
     net::TcpStream,

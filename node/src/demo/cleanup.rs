@@ -5,7 +5,7 @@
 //! program or were started by a step or a check.
 
 use anyhow::{Context, anyhow, ensure};
-use node_host::system::processes;
+use node_system::facts::processes;
 use parking_lot::Mutex;
 use rustix::process::{Pid, Signal, kill_process};
 use std::{

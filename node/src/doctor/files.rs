@@ -1,10 +1,14 @@
 //! Examines the files of this host: their permissions, and the disk that holds them.
 
 use node_api::finding::{Area, Finding, word};
-use node_host::system::filesystems::{self, Space};
 use node_setup::{config::Config, data_dir};
-use std::time::{Duration, Instant};
-use std::{io::Write, os::unix::fs::MetadataExt, path::Path};
+use node_system::facts::filesystems::{self, Space};
+use std::{
+    io::Write,
+    os::unix::fs::MetadataExt,
+    path::Path,
+    time::{Duration, Instant},
+};
 
 /// With less free space, the next snapshot of a large mesh may not fit.
 const FREE_BYTES_MIN: u64 = 256 << 20;

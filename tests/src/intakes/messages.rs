@@ -3,7 +3,7 @@
 
 use super::fixture::{Fixture, operation, operator};
 use crate::intakes::input::says_why;
-use node_host::evidence::store::{self, TEXT_MAX_BYTES};
+use node_actions::evidence::store::{self, TEXT_MAX_BYTES};
 use node_setup::join_messages::{JoinAnswer, JoinRequest};
 use protocol::{
     anomaly::CheckModels,

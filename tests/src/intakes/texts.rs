@@ -3,8 +3,8 @@
 use super::fixture::Fixture;
 use crate::intakes::input::{says_why, text};
 use node_api::Request;
-use node_host::plugins::Answer;
 use node_net::identity::Token;
+use node_probes::plugins::Answer;
 use node_setup::config::Config;
 use protocol::{
     document::{

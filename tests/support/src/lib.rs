@@ -7,6 +7,7 @@ mod closed_port;
 mod proxy;
 mod script;
 mod tmpfs;
+pub mod waiting;
 
 pub use closed_port::ClosedPort;
 pub use proxy::MockProxy;

@@ -1,11 +1,11 @@
 //! Complete files as evidence, snapshots, and the search in the evidence of many hosts.
 
 use anyhow::{Context, Result, ensure};
-use node_disk::durable_file::{PRIVATE, write_durably};
-use node_host::evidence::{
+use node_actions::evidence::{
     archive::{Archive, BundleKind},
     store::Bundle,
 };
+use node_disk::durable_file::{PRIVATE, write_durably};
 use protocol::types::id::{IncidentId, PeerId};
 use serde_json::{Value, json};
 use std::{

@@ -2,9 +2,9 @@
 
 use anyhow::{Context, Result, ensure};
 use ed25519_dalek::SigningKey;
+use node_actions::evidence::{archive::BundleKind, store::Bundle};
 use node_api::Request;
 use node_disk::durable_file::{PRIVATE, write_durably};
-use node_host::evidence::{archive::BundleKind, store::Bundle};
 use node_setup::operator_key;
 use protocol::{
     record::evidence_request::EvidenceRequest,

@@ -1,7 +1,7 @@
 //! Mail through a real server: with TLS, a password and several recipients.
 
 use anyhow::{Result, anyhow, ensure};
-use node_host::notifiers::smtp;
+use node_actions::notifiers::smtp;
 use protocol::{
     agent::Notification,
     document::{Login, Mail, Security},

@@ -1,6 +1,6 @@
 //! The cause of an incident, as its host has found it.
 
-use node_host::changes::Diagnosis;
+use node_changes::Diagnosis;
 use protocol::{
     ledger::{Ledger, incident::Incident, shared_undos::rules::SharedUndo},
     types::{id::IncidentId, shared_change::EditId, time::Timestamp},

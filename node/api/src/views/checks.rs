@@ -1,9 +1,8 @@
 //! Checks as JSON: the list of all checks, and the result of a single run.
 
 use crate::views::envelope::{Row, SCHEMA, list};
-use node_host::{
-    checks::CheckRun, environment::Environment, plugins::output::Finding, process::ExitReason,
-};
+use node_probes::{checks::CheckRun, plugins::output::Finding};
+use node_system::{environment::Environment, process::ExitReason};
 use protocol::{
     agent::Agent,
     anomaly::{

@@ -1,7 +1,7 @@
 //! Says which services have a way back.
 
 use super::{discovery::UnwatchedRow, risks::RiskRow};
-use node_host::survey::Survey;
+use node_probes::survey::Survey;
 use protocol::types::id::Name;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

@@ -1,7 +1,7 @@
 //! What the hosts answer to `hearten discover`.
 
 use super::envelope::Row;
-use node_host::survey::{Survey, UNWATCHED_MAX, Unwatched};
+use node_probes::survey::{Survey, UNWATCHED_MAX, Unwatched};
 use node_recipes::HostReport;
 use protocol::{
     ledger::Ledger,

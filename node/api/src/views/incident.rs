@@ -5,7 +5,7 @@ use crate::{
     Failure,
     views::envelope::{SCHEMA, list},
 };
-use node_host::evidence::attachment::Attachment;
+use node_actions::evidence::attachment::Attachment;
 use protocol::{
     agent::Agent,
     explain::{

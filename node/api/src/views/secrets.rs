@@ -1,7 +1,8 @@
 //! The secrets of the mesh: who has them, and who needs them.
 
 use super::envelope::{Row, list};
-use node_host::{checks, http_request::secrets_in_texts};
+use node_probes::checks;
+use node_system::templates::secrets_in_texts;
 use protocol::{
     document::{
         Action, By, Channel, Check, Document, Given, HostFacts, Notifier, Runbook, Step, Where,

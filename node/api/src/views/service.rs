@@ -8,7 +8,7 @@ use super::{
     services::{ServiceRow, states_on},
 };
 use crate::Failure;
-use node_host::changes::description::ServiceDescription;
+use node_changes::description::ServiceDescription;
 use protocol::{
     agent::{Agent, risks::known_risks},
     document::problem::did_you_mean,

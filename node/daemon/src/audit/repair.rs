@@ -14,7 +14,7 @@ use node_api::{
     views::{audit::RepairView, envelope::SCHEMA},
 };
 use node_disk::durable_file;
-use node_host::system::filesystems;
+use node_system::facts::filesystems;
 use protocol::{
     ledger::changes::Changes,
     types::{hash_chain::Head, id::PeerId},

@@ -4,10 +4,8 @@ use super::{diagnoses, host_names};
 use crate::{context::Daemon, outgoing};
 use futures::future::join_all;
 use node_api::peer_fields::{ClientFailure, DiagnoseRequest};
-use node_host::{
-    changes::{Basis, Diagnosis, Explanation, Symptom, earlier},
-    system::service_memory::{ask_watch, tell_watch, watch_time},
-};
+use node_changes::{Basis, Diagnosis, Explanation, Symptom, earlier};
+use node_system::facts::service_memory::{ask_watch, tell_watch, watch_time};
 use protocol::{
     ledger::incident::Subject,
     types::{
@@ -46,7 +44,7 @@ pub(super) async fn investigate(
         Basis::Proof => return Ok(found),
     };
     let [passed_ago, failed_ago, changed_within] =
-        [found.times.0, found.times.1, since].map(node_host::changes::age_of);
+        [found.times.0, found.times.1, since].map(node_changes::age_of);
     let members = found
         .server
         .iter()

@@ -7,7 +7,7 @@ use node_api::{
     peer_fields::DiagnoseRequest,
     peer_messages::{PeerRequest, PeerResponse},
 };
-use node_host::changes::{Basis, Diagnosis, Difference, Explanation};
+use node_changes::{Basis, Diagnosis, Difference, Explanation};
 use protocol::{
     ledger::incident::Incident,
     types::{
@@ -216,7 +216,7 @@ pub(crate) async fn find_restart(
     Ok(super::backends::investigate(daemon, symptom, false).await?.restart)
 }
 
-fn symptom_of(daemon: &Daemon, name: &Name) -> Option<node_host::changes::Symptom> {
+fn symptom_of(daemon: &Daemon, name: &Name) -> Option<node_changes::Symptom> {
     let agent = daemon.agent();
     let ((check, _), state) =
         agent.signed_check(name).ok().zip(agent.view().check(daemon.me, name))?;
@@ -235,7 +235,7 @@ fn of_check(daemon: &Daemon, incident: &Incident) -> Option<Explanation> {
 }
 
 /// The open incident of this host, if its check fails and no step works on it. Only a signed check names its service.
-fn failing(daemon: &Daemon, id: IncidentId) -> Option<(Incident, node_host::changes::Symptom)> {
+fn failing(daemon: &Daemon, id: IncidentId) -> Option<(Incident, node_changes::Symptom)> {
     let agent = daemon.agent();
     let incident = agent
         .ledger()

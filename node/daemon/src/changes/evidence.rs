@@ -2,7 +2,7 @@
 
 use super::failures;
 use crate::context::Daemon;
-use node_host::secrets::Mask;
+use node_system::secrets::Mask;
 use protocol::{
     document::{Collect, EvidenceItem},
     types::{id::IncidentId, service_status::ServiceStatus},

@@ -5,14 +5,12 @@ use super::{
     state::{Known, Search},
 };
 use crate::context::Daemon;
-use node_host::{
-    changes::{Basis, Symptom},
-    checks::{
-        Judged,
-        watched::{count_crashes, record_result},
-    },
-    system::service_memory::{ask_watch, tell_watch, watch_time},
+use node_changes::{Basis, Symptom};
+use node_probes::checks::{
+    Judged,
+    watched::{count_crashes, record_result},
 };
+use node_system::facts::service_memory::{ask_watch, tell_watch, watch_time};
 use protocol::{
     agent::{self, Observation, service_steps::warn_of_crashes},
     document::{Check, Probe, spec::ServiceName},

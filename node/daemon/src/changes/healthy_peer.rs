@@ -6,7 +6,7 @@ use node_api::{
     peer_fields::{CompareRequest, CompareResponse},
     peer_messages::{PeerRequest, PeerResponse},
 };
-use node_host::changes::{Basis, Diagnosis, Explanation, comparison};
+use node_changes::{Basis, Diagnosis, Explanation, comparison};
 use protocol::types::id::{Name, PeerId};
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! The names and addresses of all hosts, as far as this one knows them.
 
 use crate::context::Daemon;
-use node_host::changes::HostNames;
+use node_changes::HostNames;
 use std::collections::BTreeSet;
 
 pub(super) fn of(daemon: &Daemon) -> HostNames {

@@ -2,13 +2,11 @@
 
 use super::restoration::{CheckCall, Restoration};
 use crate::{context::Daemon, steps::step_error::StepError};
+use node_actions::steps::files::AttemptFiles;
 use node_api::{Exit, Failure};
-use node_host::{
-    changes::{
-        LocalUndo, UndoRequest,
-        local_undo::{plan_local_undo, record_now},
-    },
-    steps::files::AttemptFiles,
+use node_changes::{
+    LocalUndo, UndoRequest,
+    local_undo::{plan_local_undo, record_now},
 };
 use std::time::Duration;
 

@@ -36,8 +36,9 @@ pub(crate) async fn keep_recording(daemon: Arc<Daemon>) {
         }
     };
     let risks = risks::keep_looking(&daemon);
-    let images = node_host::managers::engines::kept_images::keep_earlier_images(&daemon.host.facts);
-    let packages = node_host::changes::package_keeper::keep_packages(&daemon.host.changes);
+    let images =
+        node_system::managers::engines::kept_images::keep_earlier_images(&daemon.host.facts);
+    let packages = node_changes::package_keeper::keep_packages(&daemon.host.changes);
     let all = futures::future::join4(
         Box::pin(recording),
         Box::pin(risks),

@@ -3,17 +3,14 @@
 
 use crate::{checks::check_runner, context::Daemon, steps::step_error::StepError};
 use futures::{StreamExt, stream};
-use node_disk::blocking::run_blocking;
-use node_host::{
-    changes::{
-        Store, Undo,
-        contract::{check_undo, record_useless_undo},
-        local_undo::keep_versions_as,
-    },
-    checks::{Judged, forget_page_errors},
-    services::uptime,
-    system::service_memory::ask_watch,
+use node_changes::{
+    Store, Undo,
+    contract::{check_undo, record_useless_undo},
+    local_undo::keep_versions_as,
 };
+use node_disk::blocking::run_blocking;
+use node_probes::checks::{Judged, forget_page_errors};
+use node_system::{facts::service_memory::ask_watch, services::uptime};
 use protocol::{
     agent::output::Variables,
     document::{Check, Probe},

@@ -6,7 +6,7 @@ use node_api::{
     Exit, Failure,
     views::risks::{RiskRow, RisksView},
 };
-use node_host::changes::{Outlook, local_undo::record_now, risks::TestPolicy};
+use node_changes::{Outlook, local_undo::record_now, risks::TestPolicy};
 use protocol::{
     agent::risks::{is_dismissed, report_risks},
     types::risk::Risk,

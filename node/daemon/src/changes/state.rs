@@ -1,6 +1,6 @@
 //! Remembers findings, so that one failure is not investigated again and again.
 
-use node_host::changes::Explanation;
+use node_changes::Explanation;
 use protocol::types::{
     id::{IncidentId, Name},
     service_status::ServiceStatus,

@@ -5,7 +5,8 @@ use super::{
     restoration::{CHECK_EVERY, CheckCall, Restoration},
 };
 use crate::{checks::check_runner, context::Daemon, steps::step_error::StepError};
-use node_host::{changes::Explanation, checks::Judged};
+use node_changes::Explanation;
+use node_probes::checks::Judged;
 use protocol::{
     agent::Observation,
     types::{id::IncidentId, shared_change::EditId, verdict::Verdict},

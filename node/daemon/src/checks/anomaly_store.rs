@@ -3,7 +3,7 @@
 
 use crate::storage::{saved_state, state_saver::StateSaver};
 use node_agent::shared_agent::SharedAgent;
-use node_host::checks::CheckRun;
+use node_probes::checks::CheckRun;
 use parking_lot::{Mutex, MutexGuard};
 use protocol::{
     anomaly::CheckModels,

@@ -2,12 +2,11 @@
 
 use crate::{context::Daemon, steps::supervised_steps};
 use node_agent::shared_agent::SharedAgent;
-use node_host::{
+use node_probes::{
     checks::{self, CheckRun, Judged, runs_program},
-    environment::Environment,
-    secrets::Secrets,
     service_watch::{Ended, ServiceWatch},
 };
+use node_system::{environment::Environment, secrets::Secrets};
 use protocol::{
     agent::{Input, Observation, output::Variables},
     document::{Check, Probe},

@@ -14,15 +14,13 @@ use node_api::{
     },
 };
 use node_disk::blocking::run_blocking;
-use node_host::{
+use node_net::{Net, NetError, StreamKind};
+use node_probes::{
     checks::{self, Judged, tools::Tools},
-    environment::Environment,
-    inventory,
-    secrets::Secrets,
     survey::Survey,
 };
-use node_net::{Net, NetError, StreamKind};
 use node_recipes::{HostReport, Recipe, Trial, findings};
+use node_system::{environment::Environment, inventory, secrets::Secrets};
 use protocol::{
     agent::Observation,
     codec,

@@ -5,8 +5,8 @@ use crate::{
 };
 use node_agent::shared_agent::SharedAgent;
 use node_api::views::secrets::of_notifier;
-use node_host::{secrets::Secrets, system::machine::Machine};
 use node_setup::phone_address::{FINGERPRINT, PhoneFiles};
+use node_system::{facts::machine::Machine, secrets::Secrets};
 use protocol::{
     agent::{
         BOOT_ID, Input,
@@ -103,7 +103,7 @@ fn facts(task: &FactCollector, controller: Option<String>) -> BTreeMap<String, S
     if let Ok(boot_id) = std::fs::read_to_string("/proc/sys/kernel/random/boot_id") {
         facts.insert(BOOT_ID.to_owned(), boot_id.trim().to_owned());
     }
-    facts.extend(node_host::system::time_zone().map(|zone| (TIME_ZONE.to_owned(), zone)));
+    facts.extend(node_system::facts::time_zone().map(|zone| (TIME_ZONE.to_owned(), zone)));
     let listed = task.agent.lock().info().address;
     let own = task.net.local_addr().into_iter().flat_map(node_net::own_addresses);
     facts.extend(of_addresses(own.filter(|it| *it != listed && !it.ip().is_loopback())));

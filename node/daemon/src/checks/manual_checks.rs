@@ -7,7 +7,8 @@ use node_api::{
     peer_messages::{PeerRequest, PeerResponse},
     views,
 };
-use node_host::{checks::CheckRun, environment::Environment};
+use node_probes::checks::CheckRun;
+use node_system::environment::Environment;
 use protocol::{
     agent::{Observation, checks::manual_run::ManualRunError, output::Variables},
     document::{Check, Probe},
@@ -51,7 +52,7 @@ pub(crate) async fn run_signed(
     Ok(answer)
 }
 
-fn mask_texts(mask: &node_host::secrets::Mask, answer: &mut serde_json::Value) {
+fn mask_texts(mask: &node_system::secrets::Mask, answer: &mut serde_json::Value) {
     for field in ["summary", "stdout", "stderr", "long_output"] {
         if let Some(text) = answer[field].as_str() {
             answer[field] = String::from(mask.redact(text)).into();

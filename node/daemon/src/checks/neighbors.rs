@@ -7,7 +7,7 @@ use node_api::{
     peer_fields::{ConnectRequest, ConnectResponse},
     peer_messages::{PeerRequest, PeerResponse},
 };
-use node_host::system::shortage;
+use node_system::facts::shortage;
 use protocol::types::{id::PeerId, rendezvous_hash};
 use std::time::Duration;
 use tokio::{net::TcpStream, time::timeout};

@@ -7,7 +7,7 @@ use node_api::{
     peer_fields::SocketRequest,
     peer_messages::{PeerRequest, PeerResponse},
 };
-use node_host::checks::tools::SocketState;
+use node_probes::checks::tools::SocketState;
 use protocol::types::{id::PeerId, report::Server};
 use std::time::Duration;
 use tokio::time::timeout;

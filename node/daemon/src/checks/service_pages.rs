@@ -12,7 +12,7 @@ use node_api::{
         services::states_on,
     },
 };
-use node_host::changes::description::{ServiceDescription, describe_service, logs_of_service};
+use node_changes::description::{ServiceDescription, describe_service, logs_of_service};
 use protocol::{
     history::{Excerpt, Period},
     record::log_request::SignedLogRequest,

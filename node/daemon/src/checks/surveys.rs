@@ -8,10 +8,8 @@ use node_api::{
     peer_messages::{PeerRequest, PeerResponse},
     views::discovery::{UnwatchedRow, sample},
 };
-use node_host::{
-    changes::coverage::{expected_coverage, recorded_coverage},
-    survey::{self, Survey},
-};
+use node_changes::coverage::{expected_coverage, recorded_coverage};
+use node_probes::survey::{self, Survey};
 use protocol::{
     document::Probe,
     types::{

@@ -6,12 +6,12 @@ use super::evidence_replication::PART_WITHIN;
 use crate::context::Daemon;
 use data_encoding::{BASE64, HEXLOWER};
 use futures::{StreamExt, stream::FuturesUnordered};
+use node_actions::evidence::store::Bundle;
 use node_api::{
     Exit, Failure,
     peer_messages::{Lookup, PeerRequest, PeerResponse},
     views::{EvidenceTextView, envelope::SCHEMA},
 };
-use node_host::evidence::store::Bundle;
 use node_net::{NetError, StreamKind};
 use protocol::{
     codec,

@@ -6,19 +6,16 @@
 
 use crate::{context::Daemon, steps::run_plugin};
 use futures::{StreamExt, future::join_all, stream::FuturesUnordered};
-use node_api::peer_messages::{PeerRequest, PeerResponse};
-use node_host::{
-    environment::Environment,
-    evidence::{
-        self, Taken, Taking,
-        archive::{Archive, BundleKind},
-        error::EvidenceError,
-        safe_open::Private,
-        store::Bundle,
-    },
+use node_actions::evidence::{
+    self, Taken, Taking,
+    archive::{Archive, BundleKind},
+    error::EvidenceError,
+    store::Bundle,
 };
+use node_api::peer_messages::{PeerRequest, PeerResponse};
 use node_net::StreamKind;
 use node_setup::pinned_trust::PinnedTrust;
+use node_system::{environment::Environment, safe_open::Private};
 use protocol::{
     agent::{Input, evidence_replicas::KEEPERS},
     codec,

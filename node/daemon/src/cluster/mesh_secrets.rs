@@ -5,8 +5,8 @@ use node_api::{
     peer_messages::{PeerRequest, PeerResponse},
     views::secrets::{MissingSecret, unsealed_needs},
 };
-use node_host::secrets::{MeshSecrets, Secrets};
 use node_net::{Net, StreamKind, identity::PeerKey};
+use node_system::secrets::{MeshSecrets, Secrets};
 use protocol::{
     agent::mesh_secrets::OwnSecret,
     codec,

@@ -2,8 +2,8 @@
 
 use crate::context::Daemon;
 use node_api::peer_messages::{PeerRequest, PeerResponse};
-use node_host::system::shortage;
 use node_net::{Probed, StreamKind};
+use node_system::facts::shortage;
 use protocol::{codec, record::ProbeResult, types::id::PeerId};
 use std::time::Duration;
 use tokio::time::Instant;

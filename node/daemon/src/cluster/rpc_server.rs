@@ -200,7 +200,7 @@ async fn answer(daemon: &Daemon, from: PeerId, ask: PeerRequest) -> Result<PeerR
         }
         PeerRequest::Socket(SocketRequest { host, port, is_http }) => {
             crate::steps::local_pause::tell_checks(daemon);
-            let state = node_host::checks::socket_state(&daemon.host.facts, host, port, is_http);
+            let state = node_probes::checks::socket_state(&daemon.host.facts, host, port, is_http);
             Box::pin(state).await.map(PeerResponse::Socket)
         }
         PeerRequest::Survey(request) => {

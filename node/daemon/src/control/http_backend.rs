@@ -167,7 +167,7 @@ impl Backend for Daemon {
         commit::catch_up(self, within).await
     }
 
-    async fn survey(&self, host: PeerId, within: Duration) -> Option<node_host::survey::Survey> {
+    async fn survey(&self, host: PeerId, within: Duration) -> Option<node_probes::survey::Survey> {
         let daemon = self.this.upgrade()?;
         let asking = async move { crate::checks::surveys::of_host(&daemon, host).await };
         let answer = self.checks.discovery.surveys.answer(host, asking, within).await?;
@@ -178,7 +178,7 @@ impl Backend for Daemon {
         &self,
         incident: IncidentId,
         within: Duration,
-    ) -> Option<node_host::changes::Diagnosis> {
+    ) -> Option<node_changes::Diagnosis> {
         let daemon = self.this.upgrade()?;
         // The next update of the page finds the result of a slow investigation.
         let asking =

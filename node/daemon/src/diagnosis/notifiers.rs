@@ -2,11 +2,11 @@
 //! message, because that could wake a person.
 
 use crate::{context::Daemon, notifications::delivery};
+use node_actions::{notifiers as notify, notifiers::Destination};
 use node_api::{
     finding::{Area, Finding, edit},
     views::StatusView,
 };
-use node_host::notifiers::{self as notify, Destination};
 use protocol::{document::command::Command, types::id::Name};
 use rustix::fs::{Access, access};
 

@@ -3,8 +3,8 @@
 use super::trial::{LOOK_EVERY, has_served, tell_leader, unloaded, unwell_checks};
 use crate::context::Daemon;
 use node_api::views::holds::HoldRow;
+use node_changes::updates::{self, has_at_least};
 use node_disk::blocking::run_blocking;
-use node_host::changes::updates::{self, has_at_least};
 use protocol::{agent::leader::update_turns::TurnRequest, ledger::package_holds::PackageHold};
 use std::{io, sync::Arc};
 

@@ -4,11 +4,10 @@ use super::lockout_report::{self, Ending};
 use crate::{checks::neighbors, cluster::peer_client, context::Daemon, storage::saved_state};
 use futures::future::join_all;
 use node_api::{peer_fields::ConnectRequest, peer_messages::PeerRequest};
+use node_changes::lockout::{self, Contact, Contacts, Lockout, Look, Network, News, Watch};
 use node_disk::blocking::run_blocking;
-use node_host::{
-    lockout::{
-        self, Contact, Contacts, Lockout, Look, Network, News, Watch, device_kinds, has_ipsets,
-    },
+use node_system::{
+    network::{self, device_kinds, has_ipsets},
     services::uptime,
 };
 use protocol::{document::spec::guard::Guard, types::id::PeerId};
@@ -97,7 +96,7 @@ impl<'a> Watcher<'a> {
         let has_news = self.news.take();
         let network = match self.network.take().filter(|it| !has_news && !has_ipsets(it)) {
             Some(known) => known,
-            None => lockout::read().await?,
+            None => network::read().await?,
         };
         Ok(self.network.insert(network).clone())
     }
@@ -230,11 +229,11 @@ impl<'a> Watcher<'a> {
 /// Keeps what others have changed since the network was `known`. Returns the result.
 async fn change_to(wanted: &Network, known: &Network, errors: &mut Vec<String>) -> Network {
     let now =
-        lockout::read().await.map_err(|why| errors.push(why)).unwrap_or_else(|()| known.clone());
+        network::read().await.map_err(|why| errors.push(why)).unwrap_or_else(|()| known.clone());
     let merged = wanted.with_changes(known, &now);
     errors.extend(lockout::write(&now, &merged).await);
     // The kernel may print the result in other words.
-    let result = lockout::read().await.map_err(|why| errors.push(why));
+    let result = network::read().await.map_err(|why| errors.push(why));
     result.map_or_else(
         |()| wanted.clone(),
         |it| if now == *known { it } else { wanted.with_changes(&merged, &it) },

@@ -1,8 +1,8 @@
 //! Keeps both versions of the network, and tells people what was taken back.
 
 use crate::{context::Daemon, outgoing};
+use node_changes::lockout::{self, Lockout, Network};
 use node_disk::{blocking::run_blocking, durable_file};
-use node_host::lockout::{self, Lockout, Network};
 use protocol::text::printable;
 use std::{collections::BTreeSet, fs, io, path::PathBuf};
 

@@ -3,8 +3,8 @@
 use super::settling;
 use crate::{cluster::leader_client, context::Daemon};
 use node_api::peer_messages::{PeerRequest, PeerResponse};
+use node_changes::{Store, updates};
 use node_disk::blocking::run_blocking;
-use node_host::changes::{Store, updates};
 use protocol::{
     agent::{
         checks::settling::Settled,

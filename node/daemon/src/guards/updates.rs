@@ -7,8 +7,9 @@ use super::{
 };
 use crate::{context::Daemon, storage::saved_state};
 use node_api::host_requests::TurnView;
+use node_changes::updates;
 use node_disk::blocking::run_blocking;
-use node_host::changes::updates;
+use node_system::facts::installed::has_apt;
 use protocol::{
     agent::leader::update_turns::{Turn, TurnRequest, UpdateStage},
     document::spec::guard::Guard,
@@ -151,7 +152,7 @@ async fn wait_for_turn(daemon: &Daemon, update: &mut Update) {
         for (name, service, host) in turn.iter().flat_map(|it| &it.unproven) {
             let Some(version) = update.packages.get(name) else { continue };
             let since = *left_out.entry((name.clone(), version.clone())).or_insert(at);
-            let waits = (since..since.plus(LEFT_OUT_FOR)).contains(&at) && updates::has_apt();
+            let waits = (since..since.plus(LEFT_OUT_FOR)).contains(&at) && has_apt();
             let end = if waits { "so it is left out today" } else { "and it is installed anyway" };
             sentences.insert(name.clone(), format!("can't tell whether {name} {version} works, {end}: {service} has not been restarted with it on {host}"));
             packages.extend(waits.then(|| name.clone()));

@@ -4,7 +4,7 @@ use super::files::{CHECKS_MAX, Files};
 use crate::storage::state_saver::StateSaver;
 use node_agent::shared_agent::SharedAgent;
 use node_disk::blocking::run_blocking;
-use node_host::checks::CheckRun;
+use node_probes::checks::CheckRun;
 use parking_lot::Mutex;
 use protocol::{
     document::Check,

@@ -85,7 +85,7 @@ fn start(mapping: &Mapping) -> std::io::Result<(Program, ChildStdout)> {
     command.stderr(Stdio::inherit());
     let mut wrap = CommandWrap::from(command);
     wrap.wrap(ProcessSession);
-    let mut child = node_host::process::priority::with_usual_priority(|| wrap.spawn())?;
+    let mut child = node_system::process::priority::with_usual_priority(|| wrap.spawn())?;
     let output = child.stdout().take().ok_or_else(nothing)?;
     Ok((Program(child), output))
 }

@@ -8,6 +8,7 @@ use crate::{
         job_spool::{self, RESULTS_MAX, SpooledJob, SpooledResult},
     },
 };
+use node_actions::steps::user_id;
 use node_api::{
     Exit, Failure, Query,
     forward_error::COMMAND_WITHIN,
@@ -16,7 +17,6 @@ use node_api::{
     views::jobs::JobView,
 };
 use node_disk::blocking::run_blocking;
-use node_host::steps::user_id;
 use protocol::{
     record::Record,
     types::{

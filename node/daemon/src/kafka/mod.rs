@@ -24,7 +24,7 @@ use client::Client;
 use consensus::Consensus;
 use node_agent::{clock::Clock, shared_agent::SharedAgent};
 use node_events::json_mapping::Mapping;
-use node_host::secrets::Secrets;
+use node_system::secrets::Secrets;
 use protocol::{
     agent::alarms::state::Alarm,
     document::Stream,

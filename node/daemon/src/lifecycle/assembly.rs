@@ -20,8 +20,8 @@ use crate::{
 use anyhow::Context;
 use async_trait::async_trait;
 use consensus::{Opening, Options, Wire, WireError};
+use node_actions::attempt_journal::Journal;
 use node_agent::{clock::Clock, shared_agent::SharedAgent};
-use node_host::{attempt_journal::Journal, http_client::HttpClient};
 use node_net::{Book, Net, NetConfig, StreamKind, identity::PeerKey};
 use node_setup::{
     config::Config,
@@ -30,6 +30,7 @@ use node_setup::{
     peer_info,
     pinned_trust::{self, PinnedTrust},
 };
+use node_system::http_client::HttpClient;
 use parking_lot::Mutex;
 use protocol::{
     agent::{Agent, AgentConfig, Input, RaftStatus, alarms::state::Alarm},
@@ -170,7 +171,7 @@ pub(crate) async fn assemble(
         trust: Arc::clone(&trust),
         last: tokio::sync::Mutex::default(),
     });
-    let facts = node_host::system::Facts::default();
+    let facts = node_system::facts::Facts::default();
     let (saved, file) = (facts.clone(), data.join("services.json"));
     saved.services().load(&file, &saved.places().proc);
     let (work, stopped) = (TaskTracker::new(), stop.clone());
@@ -178,12 +179,12 @@ pub(crate) async fn assemble(
         stopped.run_until_cancelled(saved.services().keep_saved(file.clone())).await;
         saved.services().save_at_stop(file).await;
     });
-    let (service_watch, ends) = node_host::service_watch::ServiceWatch::new(facts.clone());
+    let (service_watch, ends) = node_probes::service_watch::ServiceWatch::new(facts.clone());
     let passing_on =
         crate::checks::check_runner::pass_on_ends(agent.clone(), service_watch.clone(), ends);
     tokio::spawn(stop.clone().run_until_cancelled_owned(passing_on));
-    let mesh_secrets = node_host::secrets::MeshSecrets::default();
-    let changes = node_host::changes::Changes::open(data, config.private_paths(data));
+    let mesh_secrets = node_system::secrets::MeshSecrets::default();
+    let changes = node_changes::Changes::open(data, config.private_paths(data));
     let applied = watch::Sender::default();
     if config.backup.is_some() || config.intake.iter().any(|mapping| !mapping.run.is_empty()) {
         uplink.demand.keep_always();
@@ -220,10 +221,10 @@ pub(crate) async fn assemble(
         host: HostParts {
             http,
             facts,
-            plugins: node_host::plugins::phase_results::Plugins::default(),
-            secrets: node_host::secrets::Secrets::at(config.secrets_path(data))
+            plugins: node_probes::plugins::phase_results::Plugins::default(),
+            secrets: node_system::secrets::Secrets::at(config.secrets_path(data))
                 .with_mesh(mesh_secrets.clone())
-                .with_services(&changes),
+                .with_services(changes.known_passwords.clone()),
             mesh_secrets,
             changes,
             risks: Default::default(),
@@ -246,7 +247,7 @@ pub(crate) async fn assemble(
             reads: tokio::sync::Mutex::default(),
         },
         evidence: EvidenceParts {
-            archive: Arc::new(node_host::evidence::archive::Archive::new(
+            archive: Arc::new(node_actions::evidence::archive::Archive::new(
                 data,
                 config.evidence_budget_mib,
             )),

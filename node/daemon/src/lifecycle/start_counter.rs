@@ -4,8 +4,8 @@
 //! that other hosts know. The file then also contains the first start after that. Until the log has
 //! it, this host tells the mesh that it may have forgotten steps that it has run.
 
+use node_actions::attempt_journal::{Journal, JournalError};
 use node_disk::durable_file;
-use node_host::attempt_journal::{Journal, JournalError};
 use node_setup::SetupError;
 use protocol::{ledger::Ledger, types::id::PeerId};
 use serde::{Deserialize, Serialize};

@@ -51,7 +51,7 @@ pub fn run(data: &Path) -> anyhow::Result<()> {
         std::env::var_os("HEARTEN_COMPAT").is_none_or(|value| value != "1"),
         "HEARTEN_COMPAT=1 is no longer supported: adapt your steps and webhooks as `hearten help changelog` says, and remove the variable"
     );
-    node_host::process::priority::raise_priority();
+    node_system::process::priority::raise_priority();
     // One thread handles all network I/O. A second one would wake up with every other packet, which
     // costs an idle host more than it saves. Long computations and blocking calls run in their own
     // threads.

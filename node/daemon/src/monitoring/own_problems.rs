@@ -3,7 +3,7 @@
 
 use crate::{cluster::raft_status::RaftView, monitoring::problem_board::Problems};
 use node_agent::{clock::Clock, shared_agent::SharedAgent};
-use node_host::system::shortage;
+use node_system::facts::shortage;
 use protocol::{
     agent::alarms::state::Alarm,
     codec,

@@ -4,8 +4,8 @@ use crate::context::Daemon;
 use async_trait::async_trait;
 use node_api::peer_messages::{PeerRequest, PeerResponse};
 use node_disk::{blocking::run_blocking, durable_file};
-use node_host::checks::tools::{Own, SocketState};
 use node_net::StreamKind;
+use node_probes::checks::tools::{Own, SocketState};
 use protocol::{
     codec,
     document::{AlertProbe, Measured, MeshProbe, self_check::clock_off},

@@ -2,7 +2,7 @@
 
 use crate::{cluster::peer_client, context::Daemon, outgoing};
 use node_api::peer_messages::{PeerRequest, PeerResponse};
-use node_host::{
+use node_system::{
     environment::Environment,
     process::{self, RunOptions},
 };

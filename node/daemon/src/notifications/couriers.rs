@@ -2,11 +2,11 @@
 
 use super::delivery;
 use crate::{cluster::peer_client, context::Daemon};
+use node_actions::notifiers::{Destination, destination};
 use node_api::{
     peer_fields::{DeliverRequest, DeliverResponse},
     peer_messages::{PeerRequest, PeerResponse},
 };
-use node_host::notifiers::{Destination, destination};
 use protocol::{
     agent::{DeliveryError, Notification, OtherNotice, RetryAfter},
     document::{Channel, Notifier},

@@ -1,7 +1,7 @@
 //! Sends a notification from this host.
 
 use crate::context::Daemon;
-use node_host::notifiers as notify;
+use node_actions::notifiers as notify;
 use protocol::{
     agent::{DeliveryError, Notification},
     document::Notifier,

@@ -22,7 +22,7 @@ async fn first_within(urls: Vec<String>, within: Duration) -> Option<String> {
     // The request has no secret, and most of these certificates are self-signed.
     let client =
         reqwest::Client::builder().no_proxy().http1_only().tls_danger_accept_invalid_certs(true);
-    let client = client.dns_resolver(node_host::name_resolver::NameResolver);
+    let client = client.dns_resolver(node_system::name_resolver::NameResolver);
     let client = client.redirect(reqwest::redirect::Policy::none()).timeout(within).build();
     let client = client
         .inspect_err(|error| tracing::warn!(%error, "the addresses in web_url can't be tried"))

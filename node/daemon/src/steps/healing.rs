@@ -2,11 +2,9 @@
 
 use super::step_error::StepError;
 use crate::{changes::diagnoses, checks::check_runner, context::Daemon};
-use node_host::{
-    changes::{Explanation, leftovers::move_aside},
-    checks::forget_page_errors,
-    services::{healing::has_served_since, largest::memory_hog, uptime},
-};
+use node_changes::{Explanation, leftovers::move_aside};
+use node_probes::checks::forget_page_errors;
+use node_system::services::{healing::has_served_since, largest::memory_hog, uptime};
 use protocol::{
     agent::{WorkOrder, output::Variables},
     document::{Check, Probe, parse::standing_approval::StandingApproval},

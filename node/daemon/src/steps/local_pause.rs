@@ -6,7 +6,7 @@ use node_api::{
     Exit, Failure,
     views::{PausedView, envelope::SCHEMA},
 };
-use node_host::system::package_managers::{PackageManager, RUNS_AT_MOST};
+use node_system::facts::package_managers::{PackageManager, RUNS_AT_MOST};
 use protocol::{
     agent::Input,
     record::pause::{Pause, PauseSource},

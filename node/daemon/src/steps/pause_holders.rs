@@ -9,7 +9,7 @@ use node_api::{
     views::{PausedView, envelope::read},
 };
 use node_disk::blocking::run_blocking;
-use node_host::system::ancestors::still_runs;
+use node_system::facts::ancestors::still_runs;
 use protocol::{
     agent::{
         Input,

@@ -1,11 +1,8 @@
 //! Runs the additional phases of plugins: healing as a runbook step, and analysis as evidence.
 
 use crate::context::Daemon;
-use node_host::{
-    environment::Environment,
-    plugins::{Answer, PhaseRun, phase::Phase, run_phase},
-    process::ExitReason,
-};
+use node_probes::plugins::{Answer, PhaseRun, phase::Phase, run_phase};
+use node_system::{environment::Environment, process::ExitReason};
 use protocol::{
     document::{Check, Probe, spec::PluginSpec},
     ledger::incident::ANALYSIS_MAX,

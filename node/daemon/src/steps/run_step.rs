@@ -5,15 +5,13 @@ use crate::{
     context::Daemon,
     steps::{run_plugin, service_steps, supervised_steps},
 };
-use node_host::{
-    environment::Environment,
+use node_actions::{
     fence::{self, FenceOrder, likeness::KnownHost, verification::Target},
-    http_request,
-    process::watchdog::since_boot,
-    ssh,
+    http_request, ssh,
     steps::{files::AttemptFiles, supervisor::StepOrder},
     wake_on_lan,
 };
+use node_system::{environment::Environment, process::watchdog::since_boot};
 use protocol::{
     agent::{Input, Work, WorkOrder, environment::JOIN_TOKEN},
     document::{
@@ -253,7 +251,10 @@ async fn restart_container(
     timeout: Duration,
 ) -> Ended {
     let restart = async {
-        node_host::containers::Container::of_incident(name, environment).await?.restart().await
+        node_system::managers::engines::Container::of_incident(name, environment)
+            .await?
+            .restart()
+            .await
     };
     let (outcome, output) = match daemon
         .shutdown

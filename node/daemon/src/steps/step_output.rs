@@ -1,13 +1,14 @@
 //! Finds what a running step has printed so far. Every host gets the same output with the report of the step.
 
 use crate::{cluster::peer_client, context::Daemon};
+use node_actions::steps::files::AttemptFiles;
 use node_api::{
     Failure,
     peer_messages::{PeerRequest, PeerResponse},
     views::StepOutputView,
 };
 use node_disk::blocking::run_blocking;
-use node_host::{process::bounded_output::beginning, steps::files::AttemptFiles};
+use node_system::process::bounded_output::beginning;
 use protocol::{
     ledger::record_limits::OUTPUT_BYTES_MAX,
     types::{id::IncidentId, refusal::Refusal},

@@ -1,11 +1,9 @@
-//! Hands the commands of steps to [supervisors](node_host::steps), and collects their reports, also
+//! Hands the commands of steps to [supervisors](node_actions::steps), and collects their reports, also
 //! after a restart of the agent.
 
 use crate::{checks::check_runner::launch_for, context::Daemon};
-use node_host::{
-    checks::RunningLaunch,
-    steps::{files::AttemptFiles, supervisor::StepOrder},
-};
+use node_actions::steps::{files::AttemptFiles, supervisor::StepOrder};
+use node_probes::checks::RunningLaunch;
 use protocol::{
     record::attempt_report::AttemptReport,
     types::{id::Name, outcome::Outcome},

@@ -109,7 +109,7 @@ pub(crate) async fn watch(task: DiskWatcher) {
         // It is searched once for each time that the disk is full.
         filler = match filler {
             None if !has_space && !is_read_only => {
-                Some(node_host::changes::what_fills_disk(&task.data).await)
+                Some(node_changes::what_fills_disk(&task.data).await)
             }
             known => known.filter(|_| !has_space),
         };

@@ -109,7 +109,7 @@ impl Binaries {
 
 /// The SHA-256 and the size of a file.
 pub fn digest(path: &Path) -> Result<([u8; 32], u64)> {
-    let digest = File::open(path).and_then(node_host::checksum::sha256);
+    let digest = File::open(path).and_then(node_system::checksum::sha256);
     digest.with_context(|| path.display().to_string())
 }
 

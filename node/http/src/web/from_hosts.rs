@@ -15,7 +15,7 @@ use node_api::views::{
     service::{ChosenService, ServiceAnswers},
     services::ServiceRow,
 };
-use node_host::survey::Survey;
+use node_probes::survey::Survey;
 use protocol::{
     agent::Agent,
     document::Check,
@@ -43,7 +43,7 @@ pub struct FromHosts {
     /// For the first page of an empty mesh.
     pub(super) services: Vec<FoundService>,
     pub(super) output: Option<StepOutputView>,
-    pub(super) diagnosis: Option<node_host::changes::Diagnosis>,
+    pub(super) diagnosis: Option<node_changes::Diagnosis>,
     pub(super) drill: Option<Result<protocol::drill_report::DrillReport, node_api::Failure>>,
     /// A host is missing while it is being asked.
     pub(super) histories: BTreeMap<PeerId, Fetched>,

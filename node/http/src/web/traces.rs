@@ -6,7 +6,7 @@
 use super::metrics::Finished;
 use crate::backend::Backend;
 use node_api::views::IncidentRow;
-use node_host::http_client::{HttpClient, parse_url};
+use node_system::http_client::{HttpClient, parse_url};
 use protocol::{
     agent::Agent,
     explain,

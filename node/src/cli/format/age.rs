@@ -12,7 +12,7 @@ pub(in crate::cli) fn now() -> Timestamp {
 }
 
 pub(crate) fn with_local_times(sentence: &str) -> String {
-    with_clock_times(sentence, now(), &node_host::system::time_zone().unwrap_or_default())
+    with_clock_times(sentence, now(), &node_system::facts::time_zone().unwrap_or_default())
 }
 
 /// The time since `moment`, in its two largest units.

@@ -8,8 +8,8 @@ use super::Job;
 use crate::cli::format;
 use data_encoding::HEXLOWER;
 use node_api::{Exit, Failure};
-use node_host::survey::crontabs::read_by_cron;
 use node_import::{runs_twice, without_hook};
+use node_system::crontabs::read_by_cron;
 use serde::{Deserialize, Serialize};
 use std::{
     ffi::{OsStr, OsString},

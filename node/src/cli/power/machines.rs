@@ -1,16 +1,15 @@
 //! Finds the machine of a host, and reads its power state. Nothing here switches it.
 
 use super::providers::{Account, Api, Switch};
-use node_host::{
-    environment::Environment,
+use node_actions::{
     fence::{
         self, FenceOrder,
         likeness::{KnownHost, Likeness},
         risks::{self, Findings},
     },
-    http_client::HttpClient,
     http_request,
 };
+use node_system::{environment::Environment, http_client::HttpClient};
 use protocol::document::{HttpCall, Power};
 use serde_json::Value;
 use std::{collections::BTreeMap, time::Duration};

@@ -14,18 +14,16 @@ use super::{
     session::Session,
 };
 use machines::Machines;
+use node_actions::fence::{
+    likeness::KnownHost,
+    risks::{Findings, Risk, RiskKind},
+    verification::{self, ACCOUNT_LABEL, ID_LABEL},
+};
 use node_api::{
     Exit, Failure, Query,
     views::{PeerRow, PeerState, PeerView},
 };
-use node_host::{
-    fence::{
-        likeness::KnownHost,
-        risks::{Findings, Risk, RiskKind},
-        verification::{self, ACCOUNT_LABEL, ID_LABEL},
-    },
-    http_client::HttpClient,
-};
+use node_system::http_client::HttpClient;
 use protocol::{
     document::{Selector, bundle::Source, parse::parse},
     types::id::{Name, parse_label},

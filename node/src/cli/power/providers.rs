@@ -1,7 +1,7 @@
 //! The questions and the runbook for each kind of power switch.
 
 use crate::cli::arguments::PowerKind;
-use node_host::fence::verification::{ACCOUNT_LABEL, ID_LABEL};
+use node_actions::fence::verification::{ACCOUNT_LABEL, ID_LABEL};
 use protocol::types::id::Name;
 use std::collections::BTreeMap;
 use toml::Value;

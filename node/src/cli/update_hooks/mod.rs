@@ -10,7 +10,8 @@ use node_api::{
     host_requests::{HostRequest, TurnView},
     views::{envelope::read, holds::HoldRow},
 };
-use node_host::{changes::updates, system::package_managers::RUNS_AT_MOST};
+use node_changes::updates;
+use node_system::facts::package_managers::RUNS_AT_MOST;
 use other_updates::Upgrade;
 use protocol::record::pause::{Pause, PauseSource};
 use std::{

@@ -3,7 +3,7 @@
 //! A hook can't change the plan of apt. So it repeats the command, with the held packages pinned, while the first apt
 //! keeps its lock. A lasting pin would not do: it would also ignore `HEARTEN_IGNORE_HOLDS`, and outlast a hung agent.
 
-use node_host::changes::updates;
+use node_changes::updates;
 use std::{
     fs::{self, File},
     io::{self, Write},

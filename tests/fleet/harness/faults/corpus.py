@@ -1,4 +1,4 @@
-"""Turns the inputs that an agent has recorded into rounds of `tests/corpus`. The test `corpus` of node-host replays them."""
+"""Turns the inputs that an agent has recorded into rounds of `tests/corpus`. The test `corpus` of node-changes replays them."""
 
 import collections
 import json

@@ -5,10 +5,8 @@ use crate::{
     changes::{diagnoses, risks},
     steps::step_error::StepError,
 };
-use node_host::{
-    changes::unloaded_edit,
-    services::{Target, healing::Running, uptime},
-};
+use node_changes::unloaded_edit;
+use node_system::services::{Target, healing::Running, uptime};
 use protocol::{
     agent::service_steps::{is_free_to_act, may_heal},
     document::Probe,

@@ -10,14 +10,14 @@ mod units;
 use super::{healing, step_error::StepError};
 use crate::{changes::undo, checks::check_runner, context::Daemon, steps::supervised_steps};
 use gate::Request;
-use node_host::{
-    changes::Explanation,
+use node_actions::steps::supervisor::StepOrder;
+use node_changes::Explanation;
+use node_system::{
     environment::Environment,
     services::{
         ProgramService, Target, UnitService,
         healing::{reload_container, reload_unit},
     },
-    steps::supervisor::StepOrder,
 };
 use protocol::{
     agent::{WorkOrder, output::Variables, standing_approvals::approvals_in_place_of_a_person},

@@ -2,9 +2,9 @@
 
 use super::{Repair, check_of, confirm_failure, gate::Request};
 use crate::{checks::check_runner, steps::step_error::StepError};
-use node_host::{
-    checks::address_of,
-    containers::ContainerError,
+use node_probes::checks::address_of;
+use node_system::{
+    managers::engines::ContainerError,
     services::{ContainerService, ProgramService, Target, UnitService, uptime},
 };
 use protocol::{

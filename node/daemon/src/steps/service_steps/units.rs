@@ -5,10 +5,8 @@ use crate::{
     changes::diagnoses,
     steps::{healing, step_error::StepError, supervised_steps},
 };
-use node_host::{
-    services::{Unfinished, UnitService},
-    steps::supervisor::StepOrder,
-};
+use node_actions::steps::supervisor::StepOrder;
+use node_system::services::{Unfinished, UnitService};
 use protocol::{document::service_step::ServiceAction, types::outcome::Outcome};
 
 impl Repair<'_> {

@@ -6,8 +6,7 @@
 //! disappears with an operation, the outcome is unknown, and the runbook says what to do.
 
 use crate::{
-    backend::Backend,
-    backend::whole,
+    backend::{Backend, whole},
     body_limit::receive_ends,
     client::Caller,
     error::ApiError,
@@ -22,7 +21,7 @@ use axum::{
     http::StatusCode,
     response::{IntoResponse, Response},
 };
-use node_host::process::bounded_output::beginning;
+use node_system::process::bounded_output::beginning;
 use protocol::{
     agent::surgeon_script::Operation,
     explain::cause,

@@ -6,7 +6,7 @@ use super::{
     widgets::{Mark, date},
 };
 use maud::{Markup, html};
-use node_host::changes::loads_text;
+use node_changes::loads_text;
 use std::cmp::Reverse;
 
 const ENTRIES_MAX: usize = 16;

@@ -1,0 +1,86 @@
+//! Compares the files of two packages or images, so that going back brings no replaced password with it.
+//!
+//! Searching them can take a minute. So that comes after the approval, and delays no message.
+
+use crate::{
+    file_kinds::{SETTING_BYTES_MAX, has_other_secret, is_key_file, is_left_out},
+    identity,
+};
+use node_system::{access::Writer, checksum::sha256};
+use std::{
+    collections::BTreeMap,
+    io::{self, BufReader, Read},
+    process::ChildStdout,
+};
+
+const READ_SECONDS: u32 = 90;
+const TEXT_BYTES_MAX: usize = 128 << 20;
+
+/// Fails if a file has got another password. Each command prints a tar archive. This call blocks.
+pub(super) fn compare(
+    [earlier, present]: [&[&str]; 2],
+    is_own: fn(&str) -> bool,
+) -> io::Result<()> {
+    let (mut texts, mut bytes) = (BTreeMap::new(), 0);
+    each_text(earlier, is_own, |path, text| {
+        bytes += text.len();
+        texts.insert(path, text);
+        (bytes > TEXT_BYTES_MAX)
+            .then(|| "it has too many files to compare their passwords".to_owned())
+    })?;
+    each_text(present, is_own, |path, text| {
+        has_other_secret(&path, [texts.get(&path)?, &text])
+            .then(|| format!("{path} may have got another password, key or list of users"))
+    })
+}
+
+/// The digest of each file and link. This call blocks.
+pub(super) fn digests(command: &[&str]) -> io::Result<BTreeMap<String, Vec<u8>>> {
+    let mut all = BTreeMap::new();
+    each_entry(command, |path, entry| {
+        let link = entry.link_name_bytes().unwrap_or_default().into_owned();
+        let (digest, _) = sha256(link.chain(&mut *entry))?;
+        all.extend((!entry.header().entry_type().is_dir()).then(|| (path, digest.to_vec())));
+        Ok(())
+    })?;
+    Ok(all)
+}
+
+/// Ends with the first objection.
+fn each_text(
+    command: &[&str],
+    is_own: fn(&str) -> bool,
+    mut objection: impl FnMut(String, String) -> Option<String>,
+) -> io::Result<()> {
+    each_entry(command, |path, entry| {
+        let is_wanted = is_own(&path) && !is_left_out(&path) && identity::around(&path).is_none();
+        if is_wanted && entry.header().entry_type().is_file() && entry.size() <= SETTING_BYTES_MAX {
+            let mut bytes = Vec::new();
+            entry.read_to_end(&mut bytes)?;
+            if (is_key_file(&path) || !bytes.contains(&0))
+                && let Some(why) = objection(path, String::from_utf8_lossy(&bytes).into_owned())
+            {
+                return Err(io::Error::other(why));
+            }
+        }
+        Ok(())
+    })
+}
+
+fn each_entry(
+    command: &[&str],
+    mut read: impl FnMut(String, &mut tar::Entry<'_, BufReader<ChildStdout>>) -> io::Result<()>,
+) -> io::Result<()> {
+    Writer::Agent.pipe(READ_SECONDS, command, |output| {
+        let mut archive = tar::Archive::new(BufReader::new(output));
+        for entry in archive.entries()? {
+            let mut entry = entry?;
+            read(
+                format!("/{}", entry.path()?.to_string_lossy().trim_start_matches("./")),
+                &mut entry,
+            )?;
+        }
+        // The command fails unless it can write its padding.
+        io::copy(&mut archive.into_inner(), &mut io::sink()).map(drop)
+    })
+}

@@ -1,0 +1,180 @@
+//! The files that a container has outside its image and its volumes. A new container would lack them.
+//!
+//! Each is data, temporary, or injected by Compose. The temporary ones are kept in an archive for root. An image would
+//! show the secrets and variables to each user of Docker, and would keep the layers below it from a prune.
+
+use crate::{
+    file_kinds::is_volatile,
+    replacement::{ACT_SECONDS, docker, wait_for},
+};
+use node_disk::durable_file::create_private_dir;
+use node_system::{
+    access::Writer,
+    facts::filesystems,
+    managers::engines::{answers::Details, injected},
+};
+use protocol_changes::{Operation, Plan};
+use std::{
+    collections::BTreeSet,
+    fs,
+    io::{self, BufReader, BufWriter, Read, Write},
+    path::Path,
+    time::Duration,
+};
+
+const KEPT_BYTES_MAX: u64 = 256 << 20;
+/// They take at most one part in so many of the free space.
+const FREE_PARTS: u64 = 10;
+const KEPT_FOR: Duration = Duration::from_secs(30 * 86_400);
+
+/// Each look mounts the container, and a program can have thousands of temporary files.
+const LOOKS_MAX: usize = 100;
+
+fn is_cache_or_log(path: &Path) -> bool {
+    ["/var/cache", "/var/log"].iter().any(|it| path.starts_with(it))
+        || path.iter().any(|part| part == "__pycache__" || part == ".cache")
+}
+
+/// All that it has created or changed, also the injected files. This call blocks.
+pub(super) fn written_by(details: &Details) -> io::Result<Plan> {
+    Ok(written_in(&docker(&["diff", &details.id])?, &Vec::from_iter(details.mount_points())))
+}
+
+fn written_in(diff: &str, mounts: &[&str]) -> Plan {
+    let (mut plan, lines) = (Plan::default(), || diff.lines().filter_map(|it| it.split_once(' ')));
+    // A folder is listed for each change below it.
+    let above = lines().flat_map(|(_, path)| Path::new(path).ancestors().skip(1));
+    let above =
+        BTreeSet::from_iter(above.chain(mounts.iter().flat_map(|it| Path::new(it).ancestors())));
+    for (kind, name) in lines().filter(|(kind, it)| *kind != "D" && !above.contains(Path::new(it)))
+    {
+        let is_temporary = is_volatile(Path::new(name)) || is_cache_or_log(Path::new(name));
+        plan.add(
+            if kind == "A" { Operation::Remove } else { Operation::Change },
+            name,
+            !is_temporary,
+        );
+    }
+    plan
+}
+
+/// This call blocks.
+pub(super) fn injected_into(details: &Details, written: &Plan) -> io::Result<BTreeSet<String>> {
+    injected_among(written, |path| wait_for(injected::is_injected(details, path)))
+}
+
+fn injected_among(
+    written: &Plan,
+    is_injected: impl Fn(&str) -> io::Result<bool>,
+) -> io::Result<BTreeSet<String>> {
+    let (secrets, mut others): (Vec<_>, Vec<_>) =
+        written.effects.iter().partition(|it| injected::is_secret(&it.path));
+    let mut found = BTreeSet::from_iter(secrets.into_iter().map(|it| it.path.clone()));
+    others.retain(|it| !is_cache_or_log(Path::new(&it.path)));
+    others.sort_by_key(|it| (!it.is_data, it.path.starts_with("/tmp/")));
+    for one in others.into_iter().take(LOOKS_MAX) {
+        if is_injected(&one.path)? {
+            found.insert(one.path.clone());
+        } else if one.is_data {
+            // The undo is declined anyway.
+            break;
+        }
+    }
+    Ok(found)
+}
+
+/// Fails if the files of this container are too large for the `folder`. This call blocks.
+pub(super) fn check_room(details: &Details, folder: &Path) -> io::Result<()> {
+    let size =
+        docker(&["container", "inspect", "--size", "--format={{json .SizeRw}}", &details.id])?;
+    let space = filesystems::space(folder.parent().unwrap_or(folder));
+    let room = space.map_err(|it| io::Error::other(it.to_string()))?.available_bytes / FREE_PARTS;
+    if size.trim().parse().is_ok_and(|bytes: u64| bytes > room.min(KEPT_BYTES_MAX)) {
+        return Err(io::Error::other("its temporary files are too large to keep"));
+    }
+    Ok(())
+}
+
+/// Writes the files of the plan to an archive in the `folder`, and deletes old archives. This call blocks.
+pub(super) fn keep(details: &Details, plan: &Plan, folder: &Path) -> io::Result<()> {
+    create_private_dir(folder)?;
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        if entry.metadata()?.modified()?.elapsed().is_ok_and(|age| age > KEPT_FOR) {
+            fs::remove_file(entry.path())?;
+        }
+    }
+    let paths = BTreeSet::from_iter(plan.effects.iter().map(|it| Path::new(&it.path)));
+    let file = tempfile::NamedTempFile::new_in(folder)?;
+    Writer::Agent.pipe(ACT_SECONDS, &["docker", "export", &details.id], |output| {
+        copy_entries(BufReader::new(output), BufWriter::new(file.as_file()), &paths)
+    })?;
+    file.as_file().sync_all()?;
+    file.persist(folder.join(format!("{}-{:.12}.tar", details.name(), details.id)))?;
+    fs::File::open(folder)?.sync_all()
+}
+
+fn copy_entries(from: impl Read, to: impl Write, paths: &BTreeSet<&Path>) -> io::Result<()> {
+    let (mut archive, mut builder) = (tar::Archive::new(from), tar::Builder::new(to));
+    for entry in archive.entries()? {
+        let mut entry = entry?;
+        let (mut header, path) = (entry.header().clone(), entry.path()?.into_owned());
+        if !paths.contains(Path::new("/").join(&path).as_path()) {
+            continue;
+        }
+        match entry.link_name()?.map(|it| it.into_owned()) {
+            Some(target) => builder.append_link(&mut header, path, target)?,
+            None => builder.append_data(&mut header, path, &mut entry)?,
+        }
+    }
+    builder.into_inner()?.flush()?;
+    // The command fails unless it can write its padding.
+    io::copy(&mut archive.into_inner(), &mut io::sink()).map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn changed_file_is_data_but_a_mount_and_a_temporary_file_are_not() {
+        let diff = "C /app\nC /app/orders.db\nA /app/cached-orders\nA /data\nA /database\nC /run\nA /run/a.pid\nD /old";
+        let effects = written_in(diff, &["/database/files"]).effects;
+        assert_eq!(
+            Vec::from_iter(effects.iter().map(|it| (it.path.as_str(), it.is_data))),
+            [
+                ("/app/cached-orders", true),
+                ("/data", true),
+                ("/run/a.pid", false),
+                ("/app/orders.db", true)
+            ]
+        );
+    }
+
+    #[test]
+    fn secrets_and_configs_are_found_among_many_temporary_files() {
+        let sessions = String::from_iter((0..500).map(|it| format!("A /tmp/a{it}\n")));
+        let diff = sessions
+            + "A /run/secrets\nA /run/secrets/db\nA /run/a.pid\nA /var/run/a.key\nC /etc/a.key";
+        let found = injected_among(&written_in(&diff, &[]), |path| Ok(path.ends_with(".key")));
+        assert_eq!(
+            Vec::from_iter(found.unwrap()),
+            ["/etc/a.key", "/run/secrets/db", "/var/run/a.key"]
+        );
+    }
+
+    #[test]
+    fn archive_has_only_the_wanted_files() {
+        let (mut builder, mut kept) = (tar::Builder::new(Vec::new()), Vec::new());
+        for path in ["bin/sh", "run/secrets/db", "tmp/session"] {
+            let mut header = tar::Header::new_gnu();
+            header.set_size(3);
+            builder.append_data(&mut header, path, &path.as_bytes()[..3]).unwrap();
+        }
+        let wanted = [Path::new("/tmp/session")].into();
+        copy_entries(&builder.into_inner().unwrap()[..], &mut kept, &wanted).unwrap();
+        let mut archive = tar::Archive::new(&kept[..]);
+        let found = archive.entries().unwrap().map(|it| io::read_to_string(it.unwrap()).unwrap());
+        assert_eq!(Vec::from_iter(found), ["tmp"]);
+    }
+}

@@ -1,0 +1,534 @@
+//! Remembers the last good state of each service, says what has changed since, and goes back to it.
+//!
+//! `protocol_changes` and `protocol_watch` have the rules. All copies stay on this host.
+//!
+//! - `loads`, `service_files`, `compose_files` and `roots` find the files of each service. `recorder`, `scan`, `identity` and
+//!   `host_texts` put their versions into the `store`, and `listing` reads it.
+//! - `watcher` hears through `fanotify` which `actor` writes and opens them, and `touches` sorts that.
+//! - `investigation` explains a failure of the `involved` services, with `logs`, `holders`, `exhaustion` and `waits`.
+//!   `incidents` remembers the result, and `inputs` records what it has read.
+//!   `host_lookups` says where an address leads, and `leftovers` which file from before the boot is in the way.
+//! - `lookup` answers the questions of the rules, and `file_kinds` has the guesses from names.
+//! - `given` finds the environment and the arguments of a service, so that its passwords can be hidden.
+//! - `local_undo` finds the way back for root's own command.
+//! - `contract` computes all that an undo would touch. `exact_files` has its rules for files, and `git` asks Git.
+//! - `restore` writes earlier versions with their `attributes` and `owners`, and `reload` makes the services use them.
+//!   `owner_search` remembers the owners that a `chown -R` would hide, and `renames` gives a file its name back.
+//! - `coverage` says in advance what could go back.
+//!   `release_link`, `checkout`, `packages` and `images` take a release back, and `archives` compares the last two.
+//!   `replacement` swaps a container, `container_files` sorts what that has written, and `package_keeper` keeps the `package_files` for dpkg.
+//! - `updates` asks apt and dnf what they would install, and keeps held versions from unattended-upgrades.
+//!   `loaded_code` says whether the services run the new versions.
+//! - `unloaded` finds what the next start of a service would load for the first time, also among its `deep_files`.
+//! - `description` has what the page of a service shows.
+//! - `risks` looks for the faults that only a restart, a reboot or time will show.
+//! - [`lockout`] writes the firewall and the routing. [`job_quote`] chooses the part of a job's output that may leave.
+//! - `folder` does the same for a program without a service manager, in the demo.
+
+mod actor;
+mod archives;
+mod attributes;
+mod checkout;
+mod compose_files;
+mod container_files;
+pub mod contract;
+#[cfg(test)]
+mod corpus;
+pub mod coverage;
+mod deep_files;
+pub mod description;
+mod exact_files;
+mod exhaustion;
+mod fanotify;
+mod file_kinds;
+pub mod folder;
+mod git;
+mod given;
+mod holders;
+mod host_lookups;
+mod host_texts;
+mod identity;
+mod images;
+mod incidents;
+mod inputs;
+mod investigation;
+mod involved;
+pub mod job_quote;
+pub mod leftovers;
+pub mod listing;
+mod loaded_code;
+mod loads;
+pub mod local_undo;
+pub mod lockout;
+mod logs;
+mod lookup;
+mod owner_search;
+mod owners;
+mod package_files;
+pub mod package_keeper;
+mod packages;
+mod recorder;
+mod release_link;
+mod reload;
+mod renames;
+mod replacement;
+mod restore;
+pub mod risks;
+mod roots;
+mod scan;
+mod service_files;
+mod store;
+#[cfg(test)]
+mod tests;
+mod touches;
+mod unloaded;
+pub mod updates;
+mod waits;
+mod watcher;
+
+pub use folder::WatchedFolder;
+pub use holders::what_fills_disk;
+pub use investigation::{Explanation, Symptom};
+pub use protocol_changes::{
+    Basis, Coverage, Diagnosis, Difference, HostNames, LocalUndo, Outlook, TimelineEvent, Undo,
+    UndoItem, UndoPreview, UndoRequest, comparison, earlier, loads_text,
+};
+pub use store::Store;
+pub use unloaded::unloaded_edit;
+
+use given::Runs;
+use host_texts::HostTexts;
+use incidents::Incidents;
+use investigation::Investigation;
+use lookup::Lookup;
+use node_disk::blocking::run_blocking;
+use node_system::{
+    facts::{FRESH, Facts, service_memory::wall_clock},
+    managers::engines,
+    secrets::{Mask, passwords::KnownPasswords},
+};
+use parking_lot::Mutex;
+use protocol::types::{
+    id::{IncidentId, Name},
+    report::Server,
+    time::Timestamp,
+};
+use protocol_changes::{History, Passwords, Role, Services};
+use protocol_watch::Times;
+use recorder::Recorder;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
+use store::{HISTORY, INCIDENTS, SERVICES};
+
+/// The age of a time in the record.
+pub fn age_of(at: Timestamp) -> Duration {
+    wall_clock().since(at)
+}
+
+#[derive(Debug)]
+pub struct Changes {
+    store: Store,
+    private: Vec<PathBuf>,
+    recorder: Arc<tokio::sync::Mutex<Recorder>>,
+    texts: tokio::sync::Mutex<HostTexts>,
+    incidents: Mutex<Incidents>,
+    /// Held while the incidents are written.
+    saving: Arc<tokio::sync::Mutex<()>>,
+    /// A copy of those in the recorder, because neither a check nor a start may wait for a scan.
+    known_services: Mutex<Services>,
+    runs: Mutex<Runs>,
+    /// With the times of the stored history and services that it shows.
+    timeline: Mutex<([Option<SystemTime>; 2], Vec<TimelineEvent>)>,
+    coverage: Mutex<coverage::KnownCoverage>,
+    /// The passwords of all services.
+    pub known_passwords: KnownPasswords,
+}
+
+impl Changes {
+    /// The `private` paths are never read.
+    pub fn open(data: &Path, mut private: Vec<PathBuf>) -> Self {
+        let store = Store::of(data);
+        private.push(data.to_owned());
+        if let Err(error) = restore::finish(&store) {
+            tracing::error!(%error, "an interrupted undo could not be completed; `changes/undone` has both versions");
+        }
+        let recorder = Recorder::open(&store, "/etc");
+        Self {
+            known_services: recorder.services.clone().into(),
+            recorder: Arc::new(recorder.into()),
+            incidents: Mutex::new(store.load(INCIDENTS)),
+            saving: Arc::default(),
+            store,
+            private,
+            texts: tokio::sync::Mutex::default(),
+            runs: Mutex::default(),
+            timeline: Mutex::default(),
+            coverage: Mutex::default(),
+            known_passwords: KnownPasswords::default(),
+        }
+    }
+
+    /// Looks for changes. A host on which no service is watched records none.
+    pub async fn record(&self, facts: &Facts) -> Result<(), String> {
+        self.scan(facts, false).await?;
+        self.save_incidents().await
+    }
+
+    /// Call it before people are asked, so that their answer also works after a restart.
+    pub async fn save_incidents(&self) -> Result<(), String> {
+        let turn = Arc::clone(&self.saving).lock_owned().await;
+        let unsaved = {
+            let mut incidents = self.incidents.lock();
+            std::mem::take(&mut incidents.is_changed).then(|| incidents.clone())
+        };
+        let Some((incidents, store)) = unsaved.zip(Some(self.store.clone())) else { return Ok(()) };
+        let saved = run_blocking(move || {
+            let _turn = turn;
+            store.save(INCIDENTS, &incidents)
+        })
+        .await;
+        saved.map_err(std::io::Error::other).flatten().map_err(|error| {
+            self.incidents.lock().is_changed = true;
+            error.to_string()
+        })
+    }
+
+    /// During a failure, it doesn't learn new services, and always returns the history.
+    async fn scan(&self, facts: &Facts, is_failure: bool) -> Result<Option<History>, String> {
+        let (mut services, mut texts) = (self.services().await, BTreeMap::new());
+        if !is_failure && !facts.services().is_empty() {
+            let mut given = Vec::new();
+            texts = loads::update(&mut services, &mut given, facts, &self.private).await?;
+            // Sites come and go with a start or a reload.
+            if !given.is_empty()
+                && let Ok(found) = Box::pin(node_system::sites::all(facts)).await.as_ref()
+            {
+                self.runs.lock().sites.names =
+                    found.sites.iter().filter_map(|it| it.name.clone()).collect();
+            }
+            for (name, run) in given {
+                self.runs.lock().record(&name, run);
+            }
+            self.known_services.lock().clone_from(&services);
+        }
+        if services.is_empty() {
+            return Ok(None);
+        }
+        if is_failure && services.values().any(|it| it.is_container) {
+            // A deploy may have replaced them since the last scan.
+            let all = engines::listing::all(facts, FRESH).await;
+            texts = loads::definitions(all.as_ref().as_ref()?, |name| services.contains_key(name));
+        }
+        texts.extend(self.texts.lock().await.read(facts, is_failure).await);
+        let mut recorder = Arc::clone(&self.recorder).lock_owned().await;
+        let (store, private) = (self.store.clone(), self.private.clone());
+        let (runs, known) = (self.runs.lock().clone(), self.known_passwords.clone());
+        let scanning = run_blocking(move || {
+            recorder.listen();
+            if is_failure {
+                recorder.hurry()
+            } else {
+                recorder.replace_services(services)
+            }
+            let history = recorder.scan(&store, texts, &private, wall_clock());
+            if let Some(history) = &history {
+                let (all, host) = (&recorder.services, Lookup(&store, &recorder.services));
+                known.replace(&Passwords::with_given(
+                    history,
+                    &Vec::from_iter(all.values()),
+                    &runs.all(),
+                    &host,
+                ));
+            }
+            history.or_else(|| is_failure.then(|| store.load(HISTORY)))
+        });
+        scanning.await.map_err(|error| error.to_string())
+    }
+
+    async fn services(&self) -> Services {
+        self.recorder.lock().await.services.clone()
+    }
+
+    /// With `is_thorough`, it also searches a full disk, which can take two seconds.
+    pub async fn investigate(
+        &self,
+        facts: &Facts,
+        symptom: Symptom,
+        is_thorough: bool,
+    ) -> Result<Explanation, String> {
+        let check = Name::parse_derived(&symptom.check).ok();
+        let now = wall_clock();
+        let times = check.and_then(|check| facts.services().ask(|it| it.times(&check, now)));
+        let times = times.unwrap_or(Times { passed_at: now, failed_at: now, ..Times::default() });
+        let investigation =
+            Investigation { symptom, is_thorough, ..self.investigation(facts, times).await? };
+        let sites = node_system::sites::all(facts).await;
+        let routes = run_blocking(move || {
+            let all = sites.as_ref().iter().flat_map(|it| &it.sites);
+            let names = all.clone().filter_map(|it| it.name.clone()).collect();
+            (Vec::from_iter(all.map(node_system::sites::route::route_of)), names)
+        });
+        let (routes, names) = routes.await.map_err(|error| error.to_string())?;
+        let involved = investigation.involved(facts, &routes).await;
+        self.recorder.lock().await.record_tries(&involved);
+        let runs = self
+            .with_latest_runs(facts, involved.iter().map(|one| one.name.clone()).collect())
+            .await;
+        investigation.explain(facts, involved, (routes, names), &runs).await
+    }
+
+    /// Describes the changes and failures of the services on a port, for a client on another host. It may be empty.
+    ///
+    /// The ages are those of the client's last pass, of its first failure, and of the oldest change that matters.
+    ///
+    /// Also returns the service whose change could be undone.
+    pub async fn for_client(
+        &self,
+        facts: &Facts,
+        port: Option<u16>,
+        ages: [Duration; 3],
+        hangs: bool,
+    ) -> Result<(String, Option<String>), String> {
+        let [passed_at, failed_at, since] = ages.map(loads::before_now);
+        let times = Times { passed_at, failed_at, ..Times::default() };
+        let mut investigation = self.investigation(facts, times).await?;
+        investigation.symptom.hangs = hangs;
+        let runs = self.runs.lock().clone();
+        investigation.for_client(facts, port, since, &runs).await
+    }
+
+    /// Looks at the recorded settings, without secrets. `names` are those of hosts, and their addresses.
+    pub async fn compare<T: Send + 'static>(
+        &self,
+        (key, names, secrets): (u64, BTreeSet<String>, Mask),
+        look: impl FnOnce(&comparison::Comparison<'_>) -> T + Send + 'static,
+    ) -> Result<T, String> {
+        let (services, store) = (self.services().await, self.store.clone());
+        let runs = self.runs.lock().clone();
+        let looking = run_blocking(move || {
+            let (history, host) = (&store.load(HISTORY), &Lookup(&store, &services));
+            let passwords = &Passwords::with_given(
+                history,
+                &Vec::from_iter(services.values()),
+                &runs.all(),
+                host,
+            );
+            look(&comparison::Comparison {
+                history,
+                services: &services,
+                host,
+                mask: &|line| secrets.redact(&passwords.hide(line)).into(),
+                names: &names,
+                key,
+            })
+        });
+        looking.await.map_err(|error| error.to_string())
+    }
+
+    /// The latest events, newest first. It doesn't wait for a scan.
+    pub async fn timeline(&self) -> Result<Vec<TimelineEvent>, String> {
+        let ((made_from, known), store) = (self.timeline.lock().clone(), self.store.clone());
+        let read = run_blocking(move || {
+            let saved_at = [HISTORY, SERVICES].map(|name| store.saved_at(name));
+            if saved_at == made_from {
+                return (saved_at, known);
+            }
+            let (history, services): (History, _) = (store.load(HISTORY), store.load(SERVICES));
+            (saved_at, history.timeline(&services, &Lookup(&store, &services)))
+        });
+        let (saved_at, events) = read.await.map_err(|error| error.to_string())?;
+        *self.timeline.lock() = (saved_at, events.clone());
+        Ok(events)
+    }
+
+    async fn investigation(
+        &self,
+        facts: &Facts,
+        Times { well_since, failed_before_at, passed_at, failed_at }: Times,
+    ) -> Result<Investigation, String> {
+        let history = self.scan(facts, true).await?.unwrap_or_default();
+        let recorder = self.recorder.lock().await;
+        Ok(Investigation {
+            store: self.store.clone(),
+            history,
+            services: recorder.services.clone(),
+            sizes: recorder.sizes.clone(),
+            symptom: Symptom::default(),
+            well_since,
+            last_outage: failed_before_at.map(|began| [began, well_since]),
+            passed_at,
+            failed_at,
+            is_thorough: false,
+            logs: Mutex::default(),
+            pids: Mutex::default(),
+        })
+    }
+
+    async fn with_latest_runs(&self, facts: &Facts, names: Vec<String>) -> Runs {
+        let services = self.services().await;
+        for name in names {
+            let service = services.get(&name).cloned().unwrap_or_default();
+            let run = loads::latest_run(facts, &name, service, &self.private).await;
+            if run.is_some_and(|run| self.runs.lock().record(&name, run)) {
+                self.recorder.lock().await.forget_fingerprint();
+            }
+        }
+        self.runs.lock().clone()
+    }
+
+    /// The passwords that these services may have. Their logs may show them.
+    pub async fn passwords(&self, facts: &Facts, names: Vec<String>) -> Result<Passwords, String> {
+        let services = self.services().await;
+        let with_type = |name: String| {
+            let unit = format!("{name}.service");
+            if name.contains('.') || services.contains_key(&name) {
+                vec![name]
+            } else {
+                vec![name, unit]
+            }
+        };
+        let names = Vec::from_iter(BTreeSet::from_iter(names.into_iter().flat_map(with_type)));
+        let runs = self.with_latest_runs(facts, names.clone()).await;
+        let (history, store) =
+            (self.scan(facts, true).await?.unwrap_or_default(), self.store.clone());
+        let find = run_blocking(move || {
+            let own = Vec::from_iter(names.iter().filter_map(|name| services.get(name)));
+            let given =
+                Vec::from_iter(names.iter().flat_map(|name| runs.of(name)).chain([&runs.sites]));
+            Passwords::with_given(&history, &own, &given, &Lookup(&store, &services))
+        });
+        find.await.map_err(|error| error.to_string())
+    }
+
+    /// A further file or unit that would be loaded with this undo, although no one has asked for that.
+    pub async fn other_edit(
+        &self,
+        facts: &Facts,
+        involved: &[String],
+        all: &[Undo],
+    ) -> Result<Option<String>, String> {
+        let times = Times { passed_at: wall_clock(), failed_at: wall_clock(), ..Times::default() };
+        let investigation = self.investigation(facts, times).await?;
+        let has_unit = |name: &&String| {
+            let service = investigation.services.get(*name);
+            service
+                .is_some_and(|it| all.iter().any(|undo| it.role_of(&undo.path) == Some(Role::Unit)))
+        };
+        let units = Vec::from_iter(involved.iter().filter(has_unit));
+        let file = investigation.other_edit(facts, involved, all.to_vec()).await?;
+        if file.is_some() || units.is_empty() {
+            Ok(file)
+        } else {
+            Ok(facts.systemd().edited_unit(&units).await?)
+        }
+    }
+
+    /// The first of these paths that can't be put back exactly.
+    pub async fn impossible(&self, all: &[Undo]) -> Result<Option<String>, String> {
+        let (store, all) = (self.store.clone(), all.to_vec());
+        let found = run_blocking(move || {
+            all.into_iter().find(|undo| contract::plan(&store, undo).is_err())
+        });
+        Ok(found.await.map_err(|error| error.to_string())?.map(|undo| undo.path))
+    }
+
+    /// Fails if the files of an earlier package or image have a password that was replaced since.
+    pub async fn compare_passwords(&self, all: &[Undo]) -> Result<(), String> {
+        let (store, all) = (self.store.clone(), all.to_vec());
+        let compared = run_blocking(move || {
+            all.iter().try_for_each(|it| restore::compare_passwords(&store, it))
+        });
+        compared.await.map_err(|error| error.to_string())?.map_err(|why| why.to_string())
+    }
+
+    /// Where a service has listened while it worked.
+    pub async fn ports_of(&self, service: &str) -> BTreeSet<u16> {
+        let recorder = self.recorder.lock().await;
+        recorder.services.get(service).map(|it| it.ports.clone()).unwrap_or_default()
+    }
+
+    pub fn servers_of(&self, service: &str) -> BTreeSet<Server> {
+        self.known_services.lock().get(service).map(|it| it.servers()).unwrap_or_default()
+    }
+
+    fn known_service(&self, name: &str) -> Option<protocol_changes::Service> {
+        self.known_services.lock().get(name).cloned()
+    }
+
+    /// The cause that was last reported for this incident.
+    pub fn explanation(&self, incident: IncidentId) -> Option<Explanation> {
+        self.incidents.lock().explanation(incident.0)
+    }
+
+    pub fn remember(&self, incident: IncidentId, explanation: &Explanation) {
+        self.incidents.lock().explain(incident.0, explanation);
+    }
+
+    /// The first of these paths that no longer has the version which the undo replaces.
+    pub async fn changed_again(&self, all: &[Undo]) -> Result<Option<String>, String> {
+        let (store, all) = (self.store.clone(), all.to_vec());
+        let found =
+            run_blocking(move || all.into_iter().find(|undo| !restore::is_unchanged(&store, undo)));
+        Ok(found.await.map_err(|error| error.to_string())?.map(|undo| undo.path))
+    }
+
+    /// When the last of these paths was edited. For a removed one, the folder above it knows that.
+    pub async fn edited_at(&self, all: &[Undo]) -> Option<SystemTime> {
+        let mut latest = None;
+        for undo in all {
+            for path in Path::new(&undo.path).ancestors() {
+                if let Ok(file) = tokio::fs::symlink_metadata(path).await {
+                    latest =
+                        latest.max(Some(node_system::services::configuration::changed_at(&file)));
+                    break;
+                }
+            }
+        }
+        latest
+    }
+
+    /// Saves both versions of each path, and returns the folder that has them.
+    pub async fn keep_versions(
+        &self,
+        incident: IncidentId,
+        all: &[Undo],
+    ) -> Result<PathBuf, String> {
+        self.keep_versions_as(incident.to_string(), all).await
+    }
+
+    async fn keep_versions_as(&self, name: String, all: &[Undo]) -> Result<PathBuf, String> {
+        let (store, all) = (self.store.clone(), all.to_vec());
+        let kept = run_blocking(move || store.keep_versions(&name, &all)).await;
+        kept.map_err(std::io::Error::other).flatten().map_err(|error| error.to_string())
+    }
+
+    /// Returns the paths that it has replaced, and the error that has stopped it.
+    pub async fn restore(&self, all: &[Undo]) -> (Vec<Undo>, Option<String>) {
+        let (store, wanted) = (self.store.clone(), all.to_vec());
+        let result = run_blocking(move || restore::all(&store, &wanted)).await;
+        let (done, error) = result.unwrap_or_else(|error| (all.len(), Some(error.to_string())));
+        (all[..done].to_vec(), error)
+    }
+
+    /// Reloads or restarts the services that have these paths, and starts those that have failed. Dependencies come
+    /// first. Returns what it has done.
+    pub async fn load(
+        &self,
+        facts: &Facts,
+        involved: &[String],
+        all: &[Undo],
+        edited_at: Option<SystemTime>,
+    ) -> Result<Vec<String>, String> {
+        let (services, mut done) = (self.services().await, Vec::new());
+        for (name, service) in involved.iter().rev().filter_map(|name| services.get_key_value(name))
+        {
+            done.extend(reload::load(facts, name, service, all, edited_at).await?);
+        }
+        facts.forget();
+        Ok(done)
+    }
+}

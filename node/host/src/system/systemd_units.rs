@@ -1,9 +1,0 @@
-//! The state of systemd units.
-
-pub use crate::managers::systemd::unit::Unit;
-use crate::{managers::systemd::Systemd, system::places::Places};
-
-/// Reads one unit, even if it is not loaded.
-pub async fn one(places: &Places, name: &str) -> Result<Option<Unit>, String> {
-    Ok(Systemd::new(places.clone()).find(name).await?.map(|state| state.summary()))
-}

@@ -1,0 +1,161 @@
+//! Asks a unit on the address that it has now.
+//!
+//! No one has written that address, so the probe may not fit the service. It counts only after it has
+//! passed there. Until then, the ports of the unit are watched as those of any other.
+
+use super::{listener, result::CheckRun};
+use crate::service_watch::targets;
+use node_system::{
+    environment::Environment,
+    facts::Facts,
+    managers::{
+        programs,
+        systemd::{UnitState, service::record},
+    },
+    services::{listeners::UnitSockets, serving},
+};
+use protocol::{
+    agent::Observation,
+    document::{Check, Probe, spec::ServiceName},
+    types::verdict::Verdict,
+};
+use protocol_watch::Effect;
+use std::collections::BTreeMap;
+
+pub(super) type Probed = (CheckRun, Option<Observation>);
+
+/// A run, before the state of the service is considered.
+pub(super) struct BoundRun {
+    pub(super) probed: Probed,
+    /// Where the check has connected, or where connections wait.
+    pub(super) address: Option<String>,
+    /// The run only fails if the processes turn out to be frozen.
+    pub(super) is_suspicion: bool,
+    /// A port is gone, so it doesn't matter whether the processes work.
+    pub(super) lacks_port: bool,
+    /// The result comes from the sockets, and not from the probe.
+    pub(super) is_passive: bool,
+}
+
+impl BoundRun {
+    pub(super) const fn new(probed: Probed, address: Option<String>) -> Self {
+        Self { probed, address, is_suspicion: false, lacks_port: false, is_passive: false }
+    }
+}
+
+/// Whether the check gets its target from the sockets of its unit.
+pub(super) fn is_bound(check: &Check) -> bool {
+    matches!(check.probe, Probe::Listener(_))
+        || (check.each.as_ref().is_some_and(|each| !each.unit.is_empty())
+            && matches!(check.probe, Probe::Tcp(_) | Probe::Command(_)))
+}
+
+/// The unit of a check that runs for one.
+pub(super) fn unit_of(check: &Check) -> Option<String> {
+    let item = check.name.item().filter(|_| is_bound(check)).map(ServiceName::unit);
+    if let ServiceName::Unit(name) = check.watched_service().or(item)? { Some(name) } else { None }
+}
+
+pub(super) async fn run<F: Future<Output = Probed>>(
+    facts: &Facts,
+    (check, name): (&Check, &str),
+    environment: &Environment,
+    probe: impl FnOnce(Check, Environment) -> F,
+) -> Result<BoundRun, String> {
+    let plain = |verdict, summary, address, is_suspicion| BoundRun {
+        is_suspicion,
+        is_passive: true,
+        ..BoundRun::new((CheckRun::new(verdict, summary), None), address)
+    };
+    let Some(unit) = facts.active_unit(name).await? else {
+        return Ok(plain(Verdict::Fail, format!("{name} doesn't run"), None, false));
+    };
+    // Its `unit` check may run less often, and only a service that was seen to run is started.
+    record(facts, &unit).await?;
+    if check.each.is_some()
+        && !check.is_for_known_services()
+        && programs::manager_in(facts, name).await?.is_some()
+    {
+        return Ok(plain(
+            Verdict::Pass,
+            format!("{name} runs programs that have their own checks"),
+            None,
+            false,
+        ));
+    }
+    let (sockets, values) = bind(facts, check, &unit).await?;
+    let drained = sockets.tcp.iter().filter(|(_, waiting)| **waiting == 0);
+    serving::record_connections(
+        facts,
+        &unit,
+        &Vec::from_iter(drained.map(|(address, _)| address.port())),
+    )
+    .await?;
+    let health = listener::examine(facts, check, &unit, &sockets).await;
+    let mut passive = plain(health.verdict(), format!("{name} {}", health.text()), None, false);
+    if health.effect() == Some(Effect::Loss) {
+        return Ok(BoundRun { lacks_port: true, ..passive });
+    } else if health.effect() == Some(Effect::Stuck) {
+        let has_only_clock = sockets.tcp.is_empty() && matches!(check.probe, Probe::Listener(_));
+        let state = if has_only_clock { "is suspended" } else { health.text() };
+        passive = plain(Verdict::Fail, format!("it {state}"), fullest(&sockets), true);
+    }
+    let Some(values) = values else { return Ok(passive) };
+    let (mut bound, address) = (check.clone(), values.get("address").cloned());
+    if let (Probe::Tcp(tcp), Some(address)) = (&mut bound.probe, &address) {
+        tcp.address.clone_from(address);
+    }
+    let own =
+        values.into_iter().map(|(key, value)| (format!("HEARTEN_{}", key.to_uppercase()), value));
+    let given = environment.variables().map(|(key, value)| (key.to_owned(), value.to_owned()));
+    let item = [("HEARTEN_ITEM".to_owned(), name.to_owned())];
+    let probed =
+        probe(bound, given.chain(own).chain(item).collect::<BTreeMap<_, _>>().into()).await;
+    let key = format!("{} {}", check.name.base(), address.as_deref().unwrap_or_default());
+    let fits = facts.services().expect(name, |expected| {
+        if probed.0.verdict == Verdict::Pass {
+            expected.record_pass(&key);
+        }
+        expected.has_passed(&key)
+    });
+    if fits {
+        return Ok(BoundRun::new(probed, address));
+    }
+    passive.probed.0.summary +=
+        &format!("; its probe has never passed, and doesn't count: {}", probed.0.summary);
+    Ok(passive)
+}
+
+/// The sockets of a unit, and the values for its probe. Without values, there is nothing to ask.
+async fn bind(
+    facts: &Facts,
+    check: &Check,
+    unit: &UnitState,
+) -> Result<(UnitSockets, Option<BTreeMap<&'static str, String>>), String> {
+    let each = check.each.as_ref().filter(|_| !matches!(check.probe, Probe::Listener(_)));
+    let sockets =
+        UnitSockets::read(facts, unit, each.is_some_and(|it| !it.sockets.is_empty())).await?;
+    let values = each.and_then(|each| {
+        if each.has_address() {
+            Some(sockets.address_for(each)?.values())
+        } else {
+            Some(BTreeMap::new())
+        }
+    });
+    Ok((sockets, values))
+}
+
+/// The socket whose queue shows whether the service of a check accepts connections.
+pub async fn address_of(facts: &Facts, check: &Check) -> Result<Option<String>, String> {
+    let Some(name) = unit_of(check).filter(|_| is_bound(check)) else {
+        return Ok(targets::address(&check.probe));
+    };
+    let Some(unit) = facts.active_unit(&name).await? else { return Ok(None) };
+    let (sockets, values) = bind(facts, check, &unit).await?;
+    Ok(values.and_then(|mut values| values.remove("address")).or(fullest(&sockets)))
+}
+
+fn fullest(sockets: &UnitSockets) -> Option<String> {
+    let queues = sockets.tcp.iter().filter(|(_, waiting)| **waiting > 0);
+    Some(queues.max_by_key(|(_, waiting)| **waiting)?.0.to_string())
+}

@@ -1,0 +1,65 @@
+//! The `listener` check: watches the ports of a unit without a connection, so no log gets a line.
+
+use node_disk::blocking::run_blocking;
+use node_system::{
+    facts::{Facts, sockets},
+    managers::systemd::UnitState,
+    services::{listeners::UnitSockets, members},
+};
+use protocol::document::{Check, Probe, spec::EachSpec};
+use protocol_watch::{Effect, Health, PortSample, Sample};
+use std::{collections::BTreeSet, net::SocketAddr};
+
+pub(super) async fn examine(
+    facts: &Facts,
+    check: &Check,
+    unit: &UnitState,
+    sockets: &UnitSockets,
+) -> Health {
+    let (proc, pid) = (facts.places().proc.clone(), unit.main_pid);
+    let has_only_clock = sockets.tcp.is_empty()
+        && matches!(check.probe, Probe::Listener(_))
+        && check.each.as_ref().is_some_and(names_its_units);
+    let wakeups = has_only_clock.then(|| {
+        let status = members::text(&proc, pid, "status");
+        status
+            .lines()
+            .filter_map(|line| line.split_once("ctxt_switches:")?.1.trim().parse::<u64>().ok())
+            .sum()
+    });
+    let sample = PortSample {
+        open: sockets.tcp.keys().map(SocketAddr::port).collect(),
+        waiting: sockets.tcp.values().copied().max().unwrap_or(0),
+        loaded: unit.state_change,
+        has_guests: unit.delegate || unit.spares_children(),
+        is_suspended: sockets.is_suspended,
+        wakeups: wakeups.filter(|count| *count > 0),
+    };
+    let health = facts.services().judge(&check.name, &unit.name, Sample::Ports(sample));
+    // Its clients or servers may have woken it up so far.
+    let is_idle = health.effect() == Some(Effect::Asleep)
+        && run_blocking(move || sockets::has_address(&proc, pid)).await.unwrap_or(true);
+    if is_idle { Health::Works("runs".to_owned()) } else { health }
+}
+
+/// Such units are watched even if they have no port.
+pub(super) fn names_its_units(each: &EachSpec) -> bool {
+    each.patterns().all(|pattern| !pattern.contains('*'))
+}
+
+/// Those of the units that have a port, or had one.
+pub(super) async fn with_ports(facts: &Facts, names: Vec<String>) -> Result<Vec<String>, String> {
+    if names.is_empty() {
+        return Ok(names);
+    }
+    let names = BTreeSet::from_iter(names);
+    let (all, mut found) = (facts.recent_unit_states().await, Vec::new());
+    let active = all.as_ref().as_ref()?.iter().filter(|state| state.is_active());
+    for state in active.filter(|state| names.contains(&state.name)) {
+        let had_ports = facts.services().ask(|it| it.had_ports(&state.name));
+        if had_ports || !UnitSockets::read(facts, state, false).await?.tcp.is_empty() {
+            found.push(state.name.clone());
+        }
+    }
+    Ok(found)
+}

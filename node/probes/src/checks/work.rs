@@ -1,0 +1,192 @@
+//! The `work` check: a unit or a container that runs must also do its work. Other checks report its end.
+
+use super::{
+    CheckRun,
+    service::{self, Judged},
+};
+use node_system::{
+    environment::Environment,
+    facts::Facts,
+    managers::{
+        engines::{self, Container, service::age},
+        programs,
+        systemd::{journal_stream::Source, settings_test::has_test},
+    },
+    services::{
+        members::{self, Members},
+        uptime,
+        work::{self, Subject},
+    },
+};
+use parking_lot::Mutex;
+use protocol::{
+    document::{Check, spec::ServiceName},
+    types::service_status::ServiceStatus,
+};
+use protocol_watch::{Run, Sample};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+/// The `container` check notices a removal within this time.
+const LISTED_FOR: Duration = Duration::from_secs(60);
+
+struct Units(Vec<String>);
+
+/// These stay items for a while after their end.
+#[derive(Default)]
+struct RecentContainers(Mutex<BTreeMap<String, Duration>>);
+
+impl RecentContainers {
+    fn keep(&self, name: &str) {
+        self.0.lock().insert(name.to_owned(), uptime() + LISTED_FOR);
+    }
+
+    fn names(&self) -> BTreeSet<String> {
+        let mut all = self.0.lock();
+        all.retain(|_, until| uptime() < *until);
+        all.keys().cloned().collect()
+    }
+}
+
+#[derive(Default)]
+struct Memory {
+    /// Its engine is only asked again after the end of the container.
+    container: Option<(i32, Subject)>,
+}
+
+pub(crate) async fn candidates(facts: &Facts) -> Result<Vec<String>, String> {
+    let mut names = Vec::new();
+    if facts.places().systemd.exists() {
+        let (host, units) = (facts.clone(), facts.recent_unit_states().await);
+        let found = facts.recent(move || {
+            // The processes of a unit with `Delegate=` are containers, or the services of a user.
+            let all =
+                units.as_ref().as_ref()?.iter().filter(|unit| !unit.is_down() && !unit.delegate);
+            let watched = all.filter(|unit| {
+                let expected = host.services().get(&unit.name).expected;
+                (unit.is_lasting() || expected.should_run)
+                    && (host.services().ask(|it| it.had_processes(&unit.name))
+                        || !members::in_cgroup(&unit.control_group).is_empty())
+            });
+            Ok(Units(watched.map(|unit| unit.name.clone()).collect()))
+        });
+        names.clone_from(&found.await.as_ref().as_ref()?.0);
+    }
+    let mut containers = facts.shared::<RecentContainers>().names();
+    containers.extend(engines::keys("", None).iter().flat_map(|it| facts.services().expected(it)));
+    names.extend(containers.iter().map(|name| format!("container:{name}")));
+    Ok(names)
+}
+
+pub(super) async fn probe(
+    facts: &Facts,
+    check: &Check,
+    service: &ServiceName,
+    environment: &Environment,
+) -> Result<Judged, String> {
+    let (name, mut memory) = (service.as_str(), facts.run_memory().lock::<Memory>(check).await);
+    let (subject, is_only_check) = if let ServiceName::Unit(_) = service {
+        let unit = facts.systemd().known_unit(name).await?;
+        if !unit.is_active() {
+            service::accept(facts, name, environment);
+            let sample = Sample::Down { clients: None, is_removed: unit.is_missing() };
+            let health = facts.services().judge(&check.name, name, sample);
+            return Ok(Judged::of_health(&health, name, name).with_effect(health.effect()));
+        }
+        let manager = programs::manager_in(facts, name).await?;
+        let members =
+            manager.map_or_else(|| Members::Cgroup(unit.control_group.clone()), Members::One);
+        // A manager writes the logs of its programs, so their starts are its loads.
+        let own = manager
+            .iter()
+            .flat_map(|_| programs::watched(facts))
+            .map(|it| facts.services().get(&it));
+        let own = own.filter(|it| it.expected.manager_unit.as_deref() == Some(name));
+        let loaded =
+            own.filter_map(|it| Some(it.run()?.started)).fold(unit.state_change, Duration::max);
+        let load = format!("{} {} {manager:?}", unit.run_id(), loaded.as_secs());
+        let subject = Subject::new(name.to_owned(), members, load, unit.started());
+        let run = Run {
+            // An init script has this setting too, but no main process.
+            has_guests: unit.spares_children() && unit.main_pid != 0 && manager.is_none(),
+            needs_ports: manager.is_none() && (unit.has_exited() || unit.spares_children()),
+            loaded,
+            watchdog: unit.watchdog(),
+            has_failed_reload: unit.has_failed_reload(),
+            has_test: has_test(&unit),
+            ..subject.run
+        };
+        (
+            Subject { run, is_custom: unit.is_custom() || manager.is_some(), ..subject },
+            unit.has_exited(),
+        )
+    } else {
+        memory.container.take_if(|(pid, _)| !facts.places().proc.join(pid.to_string()).exists());
+        if memory.container.is_none() {
+            memory.container = running_container(name).await;
+        }
+        let Some((_, subject)) = memory.container.clone() else {
+            return ended_container(facts, check, name, environment).await;
+        };
+        facts.shared::<RecentContainers>().keep(name);
+        (subject, false)
+    };
+    service::accept(facts, &subject.key, environment);
+    let health = work::examine(facts, check, subject).await?;
+    let mut judged = Judged::of_health(&health, name, name).with_effect(health.effect());
+    judged.run = with_usage(judged.run, work::usage(facts, check).await);
+    judged.details.status.take_if(|it| *it == ServiceStatus::Serving && !is_only_check);
+    Ok(judged)
+}
+
+pub(super) fn with_usage(
+    run: CheckRun,
+    (processor, bytes): (Option<f64>, Option<u64>),
+) -> CheckRun {
+    let kibibytes = bytes.map(|it| u32::try_from(it >> 10).unwrap_or(u32::MAX));
+    let memory = kibibytes.map(|it| (f64::from(it) / 102.4).round() / 10.0);
+    let all = [("processor", processor, "%"), ("memory", memory, "MiB")];
+    all.into_iter().fold(run, |run, (label, value, unit)| match value {
+        Some(value) => run.with(label, value, unit, [None; 2]),
+        None => run,
+    })
+}
+
+/// Only this check sees the clients of a container that someone has removed.
+async fn ended_container(
+    facts: &Facts,
+    check: &Check,
+    name: &str,
+    environment: &Environment,
+) -> Result<Judged, String> {
+    let Some(key) = facts.services().ask(|it| it.key_of(&check.name)) else {
+        return Ok(Judged::absent(format!("{name} doesn't run"), name));
+    };
+    service::accept(facts, &key, environment);
+    let expected = facts.services().get(&key).expected;
+    let is_removed = expected.uninstalled_at.is_some() || expected.origin.is_lost;
+    let health = work::examine_ended(facts, check, &key, is_removed).await?;
+    if is_removed && !facts.services().ask(|it| it.lost_ports(&key)).is_empty() {
+        facts.shared::<RecentContainers>().keep(name);
+    }
+    Ok(Judged::of_health(&health, name, name).with_effect(health.effect()))
+}
+
+/// The `container` check reports an engine that doesn't answer.
+async fn running_container(name: &str) -> Option<(i32, Subject)> {
+    let found =
+        Container::find(name, None).await.inspect_err(|error| tracing::debug!(%error, "no state"));
+    let container = found.ok().filter(|it| it.details.state.status == "running")?;
+    let (details, [started, _]) = (&container.details, container.details.state.times());
+    let (members, at) =
+        (Members::Container(details.state.pid), uptime().saturating_sub(age(started)));
+    let subject = Subject {
+        output: Some(&details.log_path).filter(|path| !path.is_empty()).map(Into::into),
+        journal: Some(Source::Container(name.to_owned())),
+        published: details.host_config.published(),
+        ..Subject::new(container.key(), members, started.to_string(), at)
+    };
+    Some((details.state.pid, subject))
+}

@@ -1,0 +1,202 @@
+//! A client for the API of Docker, which Podman also serves.
+
+use super::{answers::Listed, podman_socket};
+use crate::{
+    certificates::Trust,
+    facts::{Facts, Places},
+    http_client::{HttpClient, root_cause},
+    managers::systemd::activation::{self, Target},
+};
+use reqwest::{Method, Response, StatusCode, header::CONTENT_TYPE};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+pub(super) const SOCKETS: [&str; 2] = ["/run/docker.sock", podman_socket::USUAL];
+
+/// The rest of a longer answer is not read.
+const ANSWER_BYTES_MAX: usize = 16 << 20;
+const QUOTED_BYTES_MAX: usize = 4 << 10;
+
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum ContainerError {
+    #[error("there is no {}: start Docker, run `systemctl enable --now podman.socket`, or set \"socket\"", SOCKETS.join(" or "))]
+    NoEngine,
+    #[error("{socket}: {reason}")]
+    Engine { socket: PathBuf, reason: String },
+    #[error("there is no container {0}")]
+    Missing(String),
+    #[error("the incident is about no container: write its name in the runbook")]
+    Unnamed,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Engine(pub(super) PathBuf);
+
+pub(super) fn engines(socket: Option<&str>) -> Result<Vec<Engine>, ContainerError> {
+    let serves = |path: &Path| path.exists() || podman_socket::stands_in_for(path);
+    let usual = || SOCKETS.into_iter().filter(|path| serves(Path::new(path))).collect();
+    let all: Vec<&str> = socket.map_or_else(usual, |socket| vec![socket]);
+    if all.is_empty() {
+        return Err(ContainerError::NoEngine);
+    }
+    Ok(all.into_iter().map(|path| Engine(path.into())).collect())
+}
+
+/// The engine on the usual socket of Docker.
+pub(super) fn docker() -> Option<Engine> {
+    Some(Engine(SOCKETS[0].into())).filter(|it| it.0.exists())
+}
+
+/// The key of a container of this name, on each engine.
+pub fn keys(name: &str, socket: Option<&str>) -> Vec<String> {
+    engines(socket).into_iter().flatten().map(|engine| engine.key(name)).collect()
+}
+
+/// The name of the container, if this is the key of one.
+pub fn name_in(key: &str) -> Option<&str> {
+    Some(key.strip_prefix('/')?.rsplit_once(':')?.1)
+}
+
+/// Whether a pause forbids requests to an engine, because systemd listens for it.
+pub async fn must_rest(facts: &Facts, socket: Option<&str>) -> bool {
+    if !facts.is_paused() {
+        return false;
+    }
+    let (found, engines) =
+        (activation::activators(facts.systemd()).await, engines(socket).unwrap_or_default());
+    let targets =
+        Vec::from_iter(engines.iter().filter_map(|engine| Target::parse(engine.0.to_str()?)));
+    let mut activated = found.iter().flat_map(|one| &one.targets);
+    activated.any(|target| targets.contains(target))
+}
+
+/// The names of the running containers. It is enough that one engine answers.
+pub async fn running(socket: Option<&str>) -> Result<Vec<String>, ContainerError> {
+    let mut names: Result<Vec<String>, _> = Err(ContainerError::NoEngine);
+    for engine in engines(socket)? {
+        if engine.is_stopped().await {
+            names = Ok(names.unwrap_or_default());
+            continue;
+        }
+        match engine.json::<Vec<Listed>>("/containers/json").await {
+            Ok(listed) => {
+                let all = listed.into_iter().flatten().flat_map(|one| one.names);
+                let own = all
+                    .map(|name| name.trim_start_matches('/').to_owned())
+                    .filter(|name| !name.contains('/'));
+                names = Ok(names.unwrap_or_default().into_iter().chain(own).collect::<Vec<_>>());
+            }
+            Err(error) => names = names.or(Err(error)),
+        }
+    }
+    names
+}
+
+impl Engine {
+    pub(super) fn key(&self, container: &str) -> String {
+        format!("{}:{container}", self.0.display())
+    }
+
+    pub(super) fn error(&self, reason: String) -> ContainerError {
+        ContainerError::Engine { socket: self.0.clone(), reason }
+    }
+
+    /// Whether a request would start it. Podman has no daemon, and its socket starts nothing but the answer.
+    pub(super) async fn is_stopped(&self) -> bool {
+        !self.0.ends_with("podman.sock")
+            && activation::is_unattended(&Places::default(), &self.0).await
+    }
+
+    pub(super) async fn is_podman(&self) -> Result<bool, ContainerError> {
+        Ok(self.call(Method::GET, "/libpod/_ping").await?.is_some())
+    }
+
+    pub(super) async fn json<T: DeserializeOwned>(
+        &self,
+        path: &str,
+    ) -> Result<Option<T>, ContainerError> {
+        let bytes = self.call(Method::GET, path).await?;
+        let read = bytes.map(|bytes| serde_json::from_slice(&bytes)).transpose();
+        read.map_err(|error| {
+            self.error(format!("its answer is not that of a container engine: {error}"))
+        })
+    }
+
+    pub(super) async fn request(
+        &self,
+        method: Method,
+        path: &str,
+    ) -> Result<Response, ContainerError> {
+        self.send(method, path, None).await
+    }
+
+    async fn send(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<(&str, Vec<u8>)>,
+    ) -> Result<Response, ContainerError> {
+        if self.is_stopped().await {
+            return Err(
+                self.error("the engine is stopped, and a request would start it".to_owned())
+            );
+        }
+        let failed = |error: reqwest::Error| self.error(root_cause(&error));
+        let client = HttpClient::for_check(Arc::new(Trust::anyone()), None)
+            .map_err(|error| self.error(error.to_string()))?;
+        let socket = podman_socket::open(&self.0).await.map_err(|why| self.error(why))?;
+        let client = client.unix_socket(socket).build().map_err(failed)?;
+        let mut request = client.request(method, format!("http://localhost{path}"));
+        if let Some((kind, bytes)) = body {
+            request = request.header(CONTENT_TYPE, kind).body(bytes);
+        }
+        request.send().await.map_err(failed)
+    }
+
+    /// `None` if the engine doesn't know the container.
+    pub(super) async fn call(
+        &self,
+        method: Method,
+        path: &str,
+    ) -> Result<Option<Vec<u8>>, ContainerError> {
+        self.read(self.request(method, path).await?).await
+    }
+
+    pub(super) async fn post(&self, path: &str, body: &Value) -> Result<(), ContainerError> {
+        let body = ("application/json", body.to_string().into_bytes());
+        let answer = self.read(self.send(Method::POST, path, Some(body)).await?).await?;
+        answer
+            .map(drop)
+            .ok_or_else(|| self.error("its image or one of its networks is gone".to_owned()))
+    }
+
+    pub(super) async fn put_archive(&self, path: &str, tar: Vec<u8>) -> Result<(), ContainerError> {
+        let body = Some(("application/x-tar", tar));
+        let answer = self.read(self.send(Method::PUT, path, body).await?).await?;
+        answer.map(drop).ok_or_else(|| self.error("the container is gone".to_owned()))
+    }
+
+    async fn read(&self, mut response: Response) -> Result<Option<Vec<u8>>, ContainerError> {
+        let failed = |error: reqwest::Error| self.error(root_cause(&error));
+        let mut bytes = Vec::new();
+        while bytes.len() < ANSWER_BYTES_MAX
+            && let Some(chunk) = response.chunk().await.map_err(failed)?
+        {
+            bytes.extend_from_slice(&chunk);
+        }
+        match response.status() {
+            StatusCode::NOT_FOUND => Ok(None),
+            status if status.is_success() => Ok(Some(bytes)),
+            // Half of a secret could not be masked, so a long answer is left out.
+            status if bytes.len() > QUOTED_BYTES_MAX => {
+                Err(self.error(format!("answered {status}")))
+            }
+            status => Err(self
+                .error(format!("answered {status}: {}", String::from_utf8_lossy(&bytes).trim()))),
+        }
+    }
+}

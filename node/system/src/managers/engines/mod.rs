@@ -1,0 +1,28 @@
+//! All that the agent knows about Docker and Podman, which share one API.
+//!
+//! - `client` calls an engine, and `answers` has the types. `podman_socket` reaches a Podman without its socket.
+//! - `events` follows the events of each engine.
+//! - `container` is one container, and `service` translates it for the judge.
+//! - `listing` has all containers, and says which of them need each other. `definition` can create one anew.
+//! - `injected` has the secrets and settings that Compose has copied into a container.
+//! - `origin` remembers enough to judge a removal, and `kept_images` saves an earlier image from a prune.
+//! - `swarm` lists the services of Swarm.
+//! - `quadlets` finds out who has ended a container that systemd runs.
+
+pub mod answers;
+mod client;
+mod container;
+pub mod definition;
+mod events;
+pub mod injected;
+pub mod kept_images;
+pub mod listing;
+pub mod origin;
+mod podman_socket;
+pub mod quadlets;
+pub mod service;
+pub mod swarm;
+
+pub use client::ContainerError;
+pub use client::{keys, must_rest, name_in, running};
+pub use container::Container;

@@ -1,0 +1,356 @@
+//! A unit together with its history, and what a step can do with it.
+
+use super::{
+    client::JobKind,
+    error::SystemdError,
+    facts::{EXITED, Surroundings},
+    journal, left_down,
+    unit::{ActiveState, UnitState},
+};
+use crate::{
+    facts::{
+        Facts,
+        service_memory::{uptime, wall_clock},
+    },
+    managers::engines::quadlets,
+    recording,
+    services::{activity, data_space, databases, members},
+};
+use node_disk::blocking::run_blocking;
+use protocol::document::{command::Command, service_step::ServiceAction};
+use protocol_watch::{
+    gate::Rival,
+    life::{Activity, Ending, Phase, Purpose, ServiceFacts, ServiceHistory, ServiceRun},
+};
+use serde::{Deserialize, Serialize};
+use std::{net::Ipv4Addr, sync::Arc, time::Duration};
+use tokio::time::sleep;
+
+/// These decide where PostgreSQL runs.
+const CLUSTER_MANAGERS: [(&str, &str); 2] =
+    [("patroni", "Patroni"), ("pg_autoctl", "pg_auto_failover")];
+
+/// systemd doesn't wait for these types of services, so their start succeeds with any configuration.
+const UNVERIFIED_TYPES: [&str; 3] = ["simple", "exec", "idle"];
+const FAILS_WITHIN: Duration = Duration::from_secs(2);
+
+/// The first and the longest pause while systemd cleans up after a crash.
+const PAUSE_MIN: Duration = Duration::from_millis(2);
+const PAUSE_MAX: Duration = Duration::from_secs(2);
+
+/// A longer job gets a supervisor, so that its step survives a restart of the agent.
+const SHORT_JOB: Duration = Duration::from_secs(2);
+
+/// Adds what a check has seen to the history of the unit.
+pub async fn record(facts: &Facts, state: &UnitState) -> Result<ServiceHistory, String> {
+    let (name, memory) = (&state.name, facts.services());
+    let run =
+        ServiceRun { id: state.run_id(), started: state.started(), restarts: state.restarts() };
+    if run.id.is_empty() || !name.ends_with(".service") {
+        left_down::record(facts, state).await?;
+        return Ok(memory.get(name));
+    }
+    let clean_exits = match memory.get(name).restarts_until(&run) {
+        0 => 0,
+        restarts => journal::clean_exits(name, restarts).await,
+    };
+    let runs = state.is_active();
+    if runs {
+        let group = state.control_group.clone();
+        databases::record(facts, name, Some(Ipv4Addr::LOCALHOST.into()), move |_| {
+            members::in_cgroup(&group)
+        })
+        .await?;
+    }
+    let down_for = uptime().saturating_sub(state.state_change);
+    memory.update(name, |history| {
+        history.was_seen_running |= runs || has_run_since_last_look(history, state);
+        history.record(run.clone(), clean_exits, uptime());
+        if let Some(ending) =
+            state.ending.filter(|_| history.run().is_some_and(|it| it.id == run.id))
+        {
+            history.record_ending(ending);
+        }
+        history.was_enabled |= state.unit_file_state.starts_with("enabled");
+        // A unit that stays active only changes its state for a reload.
+        if runs && !state.has_failed_reload() {
+            history.loaded = Some(state.state_change);
+        }
+    });
+    left_down::record(facts, state).await?;
+    if state.active_state == ActiveState::Failed {
+        data_space::record(facts, name, down_for).await?;
+        // The main process of a quadlet passes the exit code of its container on.
+        if state.exec_main_code == EXITED && quadlets::is_named_in(&state.environment) {
+            quadlets::record_stop(facts, name, &run, down_for).await;
+        }
+    }
+    Ok(memory.get(name))
+}
+
+/// Whether a known service has come up and crashed between two runs of its check, as in the first minute after a boot.
+fn has_run_since_last_look(history: &ServiceHistory, state: &UnitState) -> bool {
+    let is_new = |earlier: &ServiceRun| {
+        state.active_enter >= earlier.started
+            && (history.ending.is_none() || earlier.id != state.run_id())
+    };
+    state.ending == Some(Ending::ByItself)
+        && history.expected.program.is_some()
+        && history.run().is_some_and(is_new)
+}
+
+/// All that decides the state of a unit. The corpus has it as JSON.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct UnitInputs {
+    /// An object, or the text of `systemctl show`.
+    properties: serde_json::Value,
+    is_named: bool,
+    #[serde(default)]
+    lacks_dependency: bool,
+    history: ServiceHistory,
+    now: Duration,
+}
+
+impl UnitInputs {
+    /// The name of the unit, and its state by today's rules. `None` if the properties can't be read.
+    pub fn replay(&self) -> Option<(String, protocol_watch::life::ServiceState)> {
+        let Self { ref properties, is_named, lacks_dependency, ref history, now } = *self;
+        let state = match properties.as_str() {
+            Some(text) => super::systemctl::parse(text).ok()?,
+            None => UnitState::deserialize(properties).ok()?,
+        };
+        let facts =
+            state.facts(Surroundings { is_named, ending: history.ending, lacks_dependency, now });
+        Some((state.name, facts.state(history, now)))
+    }
+}
+
+/// Why the job of a step has not succeeded yet.
+#[derive(Debug)]
+pub enum Unfinished {
+    Failed(String),
+    /// This command ends with the job, and has its result.
+    Continues(Command),
+}
+
+/// A unit right before a step.
+#[derive(Debug)]
+pub struct UnitService {
+    pub facts: ServiceFacts,
+    pub history: ServiceHistory,
+    host: Facts,
+    pub state: Arc<UnitState>,
+    /// The units that it wants, and that systemd has stopped because of its crash.
+    companions: Vec<String>,
+}
+
+impl UnitService {
+    pub async fn read(host: &Facts, name: &str, is_named: bool) -> Result<Self, String> {
+        Self::of(host, host.systemd().unit(name).await?, is_named).await
+    }
+
+    pub async fn of(
+        host: &Facts,
+        mut state: Arc<UnitState>,
+        is_named: bool,
+    ) -> Result<Self, String> {
+        let (systemd, mut pause) = (host.systemd(), PAUSE_MIN);
+        while state.active_state == ActiveState::Deactivating && !state.has_job() {
+            sleep(pause).await;
+            (state, pause) = (systemd.unit(&state.name).await?, PAUSE_MAX.min(2 * pause));
+        }
+        let history = record(host, &state).await?;
+        let (ending, mut lacks_dependency) = (history.ending, false);
+        if ending == Some(Ending::WithDependency) {
+            for name in Vec::from_iter(state.requirements()) {
+                let other = systemd.known_unit(name).await?;
+                lacks_dependency |= other.has_job() || !(other.is_active() || other.is_done());
+            }
+        }
+        let now = uptime();
+        let mut facts = state.facts(Surroundings { is_named, ending, lacks_dependency, now });
+        if state.name.starts_with("postgres") {
+            let processes = host.processes().await;
+            let processes = processes.as_ref().as_ref()?;
+            let found = CLUSTER_MANAGERS
+                .iter()
+                .find(|(program, _)| processes.iter().any(|one| one.is_called(program)));
+            facts.purpose = found.map_or(facts.purpose, |(_, manager)| Purpose::ManagedBy(manager));
+        }
+        if recording::is_on() {
+            let (properties, history) = (serde_json::json!(*state), history.clone());
+            let inputs = UnitInputs { properties, is_named, lacks_dependency, history, now };
+            let added = run_blocking(move || recording::add("unit", wall_clock(), &inputs));
+            added.await.map_err(|error| error.to_string())?;
+        }
+        Ok(Self { facts, history, host: host.clone(), state, companions: Vec::new() })
+    }
+
+    /// Watches a running unit while its check connects to `address`, and reads it again afterward.
+    pub async fn observe(
+        self,
+        address: Option<String>,
+        passes: impl Future<Output = bool>,
+    ) -> Result<Self, String> {
+        let Phase::Running(_) = self.facts.phase else { return Ok(self) };
+        // The sessions of sshd and the jobs of cron survive a restart.
+        let main = self.state.spares_children().then_some(self.state.main_pid);
+        let group = self.state.control_group.clone();
+        let members = move || main.map_or_else(|| members::in_cgroup(&group), |pid| vec![pid]);
+        let activity =
+            activity::observe(&self.host.places().proc, members, address, passes).await?;
+        let mut later = Self::read(&self.host, &self.state.name, self.facts.is_named).await?;
+        if let Phase::Running(found) = &mut later.facts.phase {
+            *found = Some(Activity {
+                uptime: uptime().saturating_sub(later.state.started()),
+                has_never_served: !later.history.has_served_since(later.state.started()),
+                ..activity
+            });
+        }
+        Ok(later)
+    }
+
+    /// Also finds the units that start with it.
+    pub(crate) async fn rival(&mut self) -> Result<Option<Rival>, String> {
+        let found = super::relations::of(self.host.systemd(), &self.state).await?;
+        self.companions = found.companions;
+        Ok(found.rival)
+    }
+
+    /// The patterns of the files that only a start loads, and of those that a reload loads too. `paths` are among those.
+    pub fn named_files(&self, paths: &[String]) -> (Vec<String>, Vec<String>) {
+        let state = &self.state;
+        let is_setting = |word: &&str| {
+            word.starts_with("/etc/")
+                || (word.starts_with('/')
+                    && [".conf", ".cfg", ".ini", ".yml", ".yaml", ".toml", "Caddyfile"]
+                        .iter()
+                        .any(|end| word.ends_with(end)))
+        };
+        let arguments = state
+            .exec_start
+            .iter()
+            .flat_map(|command| &command.words)
+            .chain(&state.environment)
+            .flat_map(|line| line.split([' ', '=', '"']));
+        let reloaded: Vec<String> =
+            arguments.filter(is_setting).map(glob::Pattern::escape).chain(paths.to_vec()).collect();
+        let mut of_unit = Vec::from_iter(state.files().cloned());
+        // Generators write their files again for each `daemon-reload`.
+        of_unit.retain(|path| !path.starts_with("/run/"));
+        of_unit.extend(state.environment_files().map(str::to_owned));
+        (of_unit, reloaded)
+    }
+
+    /// Starts it if it has ended, and restarts it otherwise.
+    pub async fn carry_out(&self, action: ServiceAction) -> Result<(), Unfinished> {
+        let (systemd, name) = (self.host.systemd(), &self.state.name);
+        if systemd.has_socket() != Ok(true) {
+            return Err(Unfinished::Continues(self.command(action)));
+        }
+        let queued = async {
+            let (ServiceAction::Start, Phase::Ended(end)) = (action, &self.facts.phase) else {
+                return systemd.queue(JobKind::TryRestart, name).await;
+            };
+            if end.was_retried {
+                systemd.reset_failed(name).await?;
+            }
+            self.start_failed_sockets().await?;
+            let job = systemd.queue(JobKind::Start, name).await?;
+            for companion in &self.companions {
+                systemd.queue(JobKind::Start, companion).await?;
+            }
+            Ok(job)
+        };
+        let job = queued.await.map_err(|error| Unfinished::Failed(error.into()))?;
+        let number = job.number.to_string();
+        let Ok(ended) = tokio::time::timeout(SHORT_JOB, systemd.wait(job)).await else {
+            let script = r#"while [ "$(systemctl show -p Job -- "$0" || echo "Job=$1")" = "Job=$1" ]; do sleep 1; done
+                systemctl is-active -- "$0""#;
+            let words = ["/bin/sh", "-c", script, name, &number].map(str::to_owned);
+            return Err(Unfinished::Continues(Command::Argv(words.into())));
+        };
+        ended.map_err(|error| Unfinished::Failed(error.into()))
+    }
+
+    /// A socket fails when its service has used up its starts. Without it, the service would run, but get no client.
+    pub async fn start_failed_sockets(&self) -> Result<(), SystemdError> {
+        let systemd = self.host.systemd();
+        // systemd refuses the socket of a service that runs.
+        let own = self.state.triggered_by.iter().filter(|_| !self.state.is_active());
+        for socket in Vec::from_iter(own.filter(|it| it.ends_with(".socket"))) {
+            if systemd.unit(socket).await?.active_state == ActiveState::Failed {
+                systemd.run(JobKind::Start, socket).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The same with `systemctl`.
+    pub fn command(&self, action: ServiceAction) -> Command {
+        let alone = "--job-mode=ignore-requirements";
+        let script = match (action, &self.facts.phase) {
+            (ServiceAction::Start, Phase::Ended(end)) if end.was_retried => {
+                format!(
+                    "systemctl reset-failed -- \"$0\"; systemctl start {alone} -- \"$0\" \"$@\""
+                )
+            }
+            (ServiceAction::Start, Phase::Ended(_)) => {
+                format!("systemctl start {alone} -- \"$0\" \"$@\"")
+            }
+            (ServiceAction::Start | ServiceAction::Restart, _) => {
+                format!("systemctl try-restart {alone} -- \"$0\"")
+            }
+        };
+        let words = ["/bin/sh", "-c", &script, &self.state.name].map(str::to_owned);
+        Command::Argv([&words[..], &self.companions].concat())
+    }
+
+    /// Whether people would miss it, although no document names it. Many units of the system come and go.
+    pub fn is_application(&self, has_port: bool) -> bool {
+        let state = &self.state;
+        let is_own = state.is_custom() && self.facts.purpose == Purpose::Permanent;
+        self.facts.purpose != Purpose::Job
+            && state.unit_file_state == "enabled"
+            && (has_port || is_own)
+    }
+
+    /// Whether it is a lasting service that someone has started by hand.
+    pub fn is_started_by_hand(&self, has_port: bool) -> bool {
+        let is_own = self.state.is_custom() && self.facts.purpose == Purpose::Permanent;
+        matches!(self.facts.purpose, Purpose::Permanent | Purpose::Unclear)
+            && !self.state.starts_at_boot()
+            && self.state.triggered_by.is_empty()
+            && (is_own || (has_port && self.state.unit_file_state == "disabled"))
+    }
+
+    /// The file that it starts.
+    pub fn program(&self) -> Option<String> {
+        Some(self.state.exec_start.first()?.program.clone()).filter(|path| path.starts_with('/'))
+    }
+
+    /// Remembers that a step has started it.
+    pub fn record_start(&self) {
+        self.host
+            .services()
+            .update(&self.state.name, |history| history.started_by_step = Some(uptime()));
+    }
+
+    /// Whether it has survived the start that has just succeeded.
+    pub async fn stays_up(&self) -> Result<bool, String> {
+        if !UNVERIFIED_TYPES.contains(&self.state.r#type.as_str()) {
+            return Ok(true);
+        }
+        sleep(FAILS_WITHIN).await;
+        let state = self.host.systemd().unit(&self.state.name).await?;
+        Ok(state.active_state != ActiveState::Failed && !state.waits_for_restart())
+    }
+
+    /// The end of what it has logged in its latest run. In a loop, that includes the end of the run before.
+    pub async fn last_lines(&self) -> Result<String, String> {
+        let state = self.host.systemd().unit(&self.state.name).await?;
+        let earlier = if state.restarts() > 0 { Duration::from_secs(60) } else { Duration::ZERO };
+        Ok(journal::last_lines(&state.name, uptime().saturating_sub(state.inactive_exit) + earlier)
+            .await)
+    }
+}

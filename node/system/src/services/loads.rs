@@ -1,0 +1,26 @@
+//! The latest start and reload among the services that people would miss.
+
+use crate::{
+    facts::{Facts, service_memory::uptime},
+    managers::systemd::ActiveState,
+};
+use protocol_watch::Loads;
+
+/// The service `up` is left out, because it is known to have started.
+pub async fn latest(facts: &Facts, up: Option<&str>) -> Loads {
+    let (mut started, mut changed) = facts.services().latest_loads(up);
+    // The history of a unit can be a minute old. A host without systemd has none.
+    let units = facts.recent_unit_states().await;
+    for unit in units
+        .iter()
+        .flatten()
+        .filter(|unit| unit.is_lasting() && !unit.is_down() && up != Some(&unit.name))
+    {
+        let stops = unit.active_state == ActiveState::Deactivating && unit.has_job();
+        if unit.restarts() == 0 || !facts.services().get(&unit.name).keeps_failing(uptime()) {
+            started = started.max(if stops { uptime() } else { unit.started() });
+        }
+        changed = changed.max(unit.state_change);
+    }
+    Loads { started, changed }
+}
