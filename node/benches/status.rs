@@ -117,10 +117,10 @@ fn measure(figures: &mut Figures, incidents: u32, suffix: &str) -> std::io::Resu
         assert!(bytes.len() > 100_000 && status.incidents.open == 50, "it is the large mesh");
     }
     let history = full_history("everywhere", large.now());
-    let of_check = |period| vec![history.excerpt(period, large.now(), &[])];
+    let of_check = |period| vec![history.excerpt(period, large.now(), &[], false)];
     let of_host = (0..large::CHECKS).map(|check| Excerpt {
         name: Name::parse(&format!("r1-c{check}")).expect("a name"),
-        ..history.excerpt(Period::Day, large.now(), &[])
+        ..history.excerpt(Period::Day, large.now(), &[], false)
     });
     let plain = ["/", "/hosts", "/runbooks", "/jobs", "/incidents", "/checks"]
         .map(|path| (&path[1..], path, Vec::new()));

@@ -3,7 +3,7 @@
 use crate::{Changes, TimelineEvent, coverage::recorded_coverage, logs, package_files};
 use node_disk::blocking::run_blocking;
 use node_system::{
-    facts::Facts,
+    facts::{Facts, service_memory::wall_clock},
     managers::{engines::Container, programs, systemd::journal},
     services::members,
 };
@@ -18,7 +18,10 @@ use std::{
     path::Path,
 };
 
+pub use protocol_watch::KnownOutage;
+
 const LOG_FILES_MAX: usize = 3;
+const OUTAGES_MAX: usize = 100;
 
 /// A key of many lines must be whole to be recognized.
 const READ_LINES: u32 = 200;
@@ -38,6 +41,8 @@ numbered! {
         7 => changes: Vec<TimelineEvent>, since ServicePages;
         /// What an undo could not take back. `None` if the service is not recorded.
         8 => gaps: Option<Vec<String>>, since ServicePages;
+        /// Those that it has suffered or caused, newest first.
+        9 => outages: Vec<KnownOutage>, since OneVerdict;
     }
 }
 
@@ -94,9 +99,11 @@ pub async fn describe_service(
     let Links { sites, uses, used_by } =
         Links::of(name, &services, &routes.await.map_err(|error| error.to_string())?);
     let mut events = changes.timeline().await?;
+    let mut outages = facts.services().ask(|it| it.outages_of(name, wall_clock()));
+    outages.truncate(OUTAGES_MAX);
     let Some(own) = services.get(name) else {
         events.retain(|it| it.loads.keys().any(|service| uses.contains(service)));
-        return Ok(ServiceDescription { uses, changes: events, ..Default::default() });
+        return Ok(ServiceDescription { uses, outages, changes: events, ..Default::default() });
     };
     events.retain(|it| it.loads.contains_key(name));
     let mut servers = own.servers();
@@ -112,6 +119,7 @@ pub async fn describe_service(
         servers,
         loads: own.loads().to_vec(),
         changes: events,
+        outages,
         gaps: coverage.map(|it| it.gaps),
     })
 }

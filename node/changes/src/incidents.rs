@@ -1,11 +1,12 @@
 //! Remembers the reported causes of the failures of this host.
 
 use crate::investigation::Explanation;
-
+use protocol_changes::{Basis, Diagnosis};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 const INCIDENTS_MAX: usize = 50;
+const CAUSES_MAX: usize = 200;
 
 /// Stored on the host as JSON, so a new field needs a default.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -13,6 +14,8 @@ const INCIDENTS_MAX: usize = 50;
 pub(super) struct Incidents {
     /// By the number of the incident.
     explanations: BTreeMap<u64, Explanation>,
+    /// The best findings of each incident, with their weight.
+    causes: BTreeMap<u64, ((bool, bool), Diagnosis)>,
     #[serde(skip)]
     pub(super) is_changed: bool,
 }
@@ -22,11 +25,69 @@ impl Incidents {
         self.explanations.get(&incident).cloned()
     }
 
+    /// What an incident keeps after its end. The latest findings may be those of a host that was just repaired.
+    pub(super) fn cause(&self, incident: u64) -> Option<Diagnosis> {
+        self.causes.get(&incident).map(|it| it.1.clone())
+    }
+
+    /// Its undo has helped, so no other findings can replace these.
+    pub(super) fn confirm(&mut self, incident: u64, diagnosis: Diagnosis) {
+        self.causes.insert(incident, ((true, true), diagnosis));
+        self.is_changed = true;
+    }
+
     pub(super) fn explain(&mut self, incident: u64, explanation: &Explanation) {
+        let new = &explanation.diagnosis;
+        let weight = (explanation.basis == Basis::Proof, !new.differences.is_empty());
+        // Among equals, the first one is that of the outage, and not that of its repair.
+        let is_better = |(known, old): &(_, Diagnosis)| {
+            weight > *known || (weight == *known && new.differences == old.differences)
+        };
+        if self.causes.get(&incident).is_none_or(is_better) {
+            self.causes.insert(incident, (weight, new.clone()));
+        }
+        if self.causes.len() > CAUSES_MAX {
+            self.causes.pop_first();
+        }
         let known = self.explanations.insert(incident, explanation.clone());
         self.is_changed |= known.is_none_or(|known| known.diagnosis != explanation.diagnosis);
         if self.explanations.len() > INCIDENTS_MAX {
             self.explanations.pop_first();
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use protocol_changes::Difference;
+
+    fn found(basis: Basis, text: &str, files: &[&str]) -> Explanation {
+        let difference = |it: &&str| Difference { title: (*it).to_owned(), ..Default::default() };
+        let differences = files.iter().map(difference).collect();
+        let diagnosis = Diagnosis { cause: text.to_owned(), differences, ..Default::default() };
+        Explanation { basis, diagnosis, ..Default::default() }
+    }
+
+    #[test]
+    fn incident_keeps_its_cause_when_the_repaired_host_is_searched_again() {
+        let (mut incidents, by_time) = (Incidents::default(), Basis::Time(Default::default()));
+        for one in [
+            found(by_time, "maybe the edit", &["shop.conf"]),
+            found(Basis::Proof, "port 8001", &["shop.conf"]),
+            found(Basis::Proof, "port 8001 refuses", &["shop.conf"]),
+            found(Basis::Proof, "the way back", &["shop.conf again"]),
+            found(by_time, "an innocent edit", &["blog.conf"]),
+            found(Basis::Nothing, "no recent change", &[]),
+        ] {
+            incidents.explain(7, &one);
+        }
+        let stored = serde_json::to_string(&incidents).unwrap();
+        let mut incidents: Incidents = serde_json::from_str(&stored).unwrap();
+        assert_eq!(incidents.cause(7).unwrap().cause, "port 8001 refuses");
+        assert_eq!(incidents.explanation(7).unwrap().diagnosis.cause, "no recent change");
+        incidents.confirm(7, found(by_time, "the undone edit", &["wiki.conf"]).diagnosis);
+        incidents.explain(7, &found(Basis::Proof, "the way back", &["wiki.conf again"]));
+        assert_eq!(incidents.cause(7).unwrap().cause, "the undone edit");
     }
 }

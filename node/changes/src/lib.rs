@@ -178,6 +178,11 @@ impl Changes {
         self.save_incidents().await
     }
 
+    /// The best findings of an incident.
+    pub fn cause(&self, incident: IncidentId) -> Option<Diagnosis> {
+        self.incidents.lock().cause(incident.0)
+    }
+
     /// Call it before people are asked, so that their answer also works after a restart.
     pub async fn save_incidents(&self) -> Result<(), String> {
         let turn = Arc::clone(&self.saving).lock_owned().await;

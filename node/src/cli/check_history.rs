@@ -248,7 +248,7 @@ mod tests {
         let columns = Columns { period: Period::Hour, now: minute(60) };
         let drawn = chart(
             "time",
-            &history.excerpt(columns.period, columns.now, &[]).metrics[0],
+            &history.excerpt(columns.period, columns.now, &[], false).metrics[0],
             &[3],
             columns,
         );

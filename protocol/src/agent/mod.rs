@@ -38,6 +38,7 @@ mod notes;
 pub mod protection;
 mod restart_rules;
 pub mod risks;
+mod service_health;
 mod service_rules;
 pub mod service_steps;
 pub mod standing_approvals;

@@ -36,6 +36,8 @@ pub struct View {
     /// The checks per host that do not pass, so that the leader does not have to scan all passing
     /// ones.
     ailing: BTreeMap<PeerId, BTreeSet<Name>>,
+    /// The hosts with a failed probe that is not confirmed yet.
+    confirming: BTreeSet<PeerId>,
     /// The hosts that gossip does not hear, so that the leader does not have to scan all others.
     unheard: BTreeSet<PeerId>,
     /// The paths that are not open, by the host that reports them.
@@ -90,6 +92,7 @@ impl View {
     pub(super) fn forget(&mut self, peer: PeerId) {
         self.peers.remove(&peer);
         self.ailing.remove(&peer);
+        self.confirming.remove(&peer);
         self.paths.remove(&peer);
         self.unheard.remove(&peer);
     }
@@ -105,6 +108,11 @@ impl View {
         } else {
             self.ailing.insert(report.peer, ailing);
         }
+        if report.details.checks.values().any(|it| it.is_confirming) {
+            self.confirming.insert(report.peer);
+        } else {
+            self.confirming.remove(&report.peer);
+        }
         let paths = Some(facts::paths(&report)).filter(|paths| !paths.is_empty());
         self.has_new_paths |= self.paths.remove(&report.peer) != paths;
         self.paths.extend(paths.map(|paths| (report.peer, paths)));
@@ -116,6 +124,15 @@ impl View {
     /// these checks.
     pub fn failing_peers(&self) -> impl Iterator<Item = (PeerId, &Report, &BTreeSet<Name>)> {
         self.ailing.iter().filter_map(|(peer, checks)| Some((*peer, self.report(*peer)?, checks)))
+    }
+
+    /// The checks whose failure is not confirmed yet.
+    pub fn confirming(&self) -> impl Iterator<Item = (PeerId, &Name)> {
+        self.confirming.iter().flat_map(|peer| {
+            self.all_details(*peer)
+                .filter(|(_, it)| it.is_confirming)
+                .map(|(name, _)| (*peer, name))
+        })
     }
 
     pub(super) fn is_quiet(&self, peer: PeerId) -> bool {

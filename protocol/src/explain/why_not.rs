@@ -313,6 +313,12 @@ impl Agent {
         // Only the peer itself counts its consecutive failures.
         let failed = if peer == self.context.info.id { self.checks.bad_in_row(name) } else { 0 };
         match state.map(|state| (state.verdict, state.since)) {
+            Some(_) if self.context.view.details(peer, name).is_confirming => {
+                let text = format!(
+                    "check \"{name}\" has failed on {called}, and further runs have to confirm that"
+                );
+                WhyNot::trigger(Reason::NotOftenEnough, text)
+            }
             Some((Verdict::Unknown, since)) => {
                 let text = format!(
                     "check \"{name}\" cannot be run on {called} since {since}: its result is unknown"

@@ -123,8 +123,15 @@ impl CheckHistory {
         self.metrics.pop().is_some()
     }
 
-    /// The time of an outage counts as a failure, unless the check has a verdict for it.
-    pub fn excerpt(&self, shown: Period, now: Timestamp, outages: &[Outage]) -> Excerpt {
+    /// The time of an outage of the host counts as a failure, unless the check has a verdict for it. With `is_served`,
+    /// it always does: a service behind a cut cable passes its own checks, and serves no one.
+    pub fn excerpt(
+        &self,
+        shown: Period,
+        now: Timestamp,
+        outages: &[Outage],
+        is_served: bool,
+    ) -> Excerpt {
         let mut down = Self::new(self.name.clone());
         // The check did not exist before.
         let began = self.verdicts.first_at().unwrap_or(now);
@@ -134,9 +141,13 @@ impl CheckHistory {
         let mut verdicts = self.verdicts.clone();
         for period in Period::ALL {
             for Slot { at, value } in down.verdicts.within(period, now) {
-                let measured = verdicts.get(period, at).map_or(0, Times::all_ms);
-                let unmeasured = period.passed_in_slot(at, now).saturating_sub(measured);
-                verdicts.add(period, at, Times::of(Verdict::Fail, value.fail_ms.min(unmeasured)));
+                let measured = verdicts.get(period, at).unwrap_or_default();
+                let unmeasured = period.passed_in_slot(at, now).saturating_sub(measured.all_ms());
+                let missing = value.fail_ms.min(unmeasured);
+                verdicts.add(period, at, Times::of(Verdict::Fail, missing));
+                if is_served {
+                    verdicts.change(period, at, |it| it.turn_into_failure(value.fail_ms - missing));
+                }
             }
         }
         let total = |period| verdicts.within(period, now).map(|slot| slot.value).sum();

@@ -120,6 +120,14 @@ impl Times {
         }
     }
 
+    /// Takes the time from the other verdicts, the least certain one first.
+    pub(super) fn turn_into_failure(&mut self, mut millis: u64) {
+        for part in [&mut self.unknown_ms, &mut self.pass_ms, &mut self.warn_ms] {
+            let taken = millis.min(*part);
+            (*part, millis, self.fail_ms) = (*part - taken, millis - taken, self.fail_ms + taken);
+        }
+    }
+
     pub const fn all_ms(self) -> u64 {
         self.pass_ms
             .saturating_add(self.warn_ms)
@@ -229,6 +237,12 @@ impl<T: Summable> Slots<T> {
 
     pub(super) fn get(&self, period: Period, at: Timestamp) -> Option<T> {
         self.0[period.index()].iter().find(|slot| slot.at == at).map(|slot| slot.value)
+    }
+
+    pub(super) fn change(&mut self, period: Period, at: Timestamp, change: impl FnOnce(&mut T)) {
+        if let Some(slot) = self.0[period.index()].iter_mut().find(|slot| slot.at == at) {
+            change(&mut slot.value);
+        }
     }
 
     /// When the data begins, as exactly as the slots tell.

@@ -32,13 +32,13 @@ fn availability_counts_time_and_leaves_out_what_is_unknown() {
     history.add_verdict(Verdict::Warn, minute(29 * DAY), minute(29 * DAY + 600));
     history.add_verdict(Verdict::Fail, minute(29 * DAY + 600), minute(29 * DAY + 800));
     history.add_verdict(Verdict::Unknown, minute(29 * DAY + 800), minute(29 * DAY + 1_000));
-    let Excerpt { day, week, month, verdicts, .. } = history.excerpt(Period::Day, now, &[]);
+    let Excerpt { day, week, month, verdicts, .. } = history.excerpt(Period::Day, now, &[], false);
     assert_eq!(
         [day, week, month].map(|times| times.percent().unwrap()),
         ["75.00 %", "97.88 %", "89.37 %"]
     );
     assert_eq!(verdicts.len(), 100, "the rest of the day is a gap");
-    assert_eq!(empty().excerpt(Period::Day, now, &[]).day.percent(), None);
+    assert_eq!(empty().excerpt(Period::Day, now, &[], false).day.percent(), None);
     assert_eq!(
         Times { pass_ms: 1 << 40, fail_ms: 1, ..Times::default() }.percent().unwrap(),
         "99.99 %"
@@ -46,14 +46,18 @@ fn availability_counts_time_and_leaves_out_what_is_unknown() {
 }
 
 #[test]
-fn dead_host_is_not_available_but_one_that_kept_checking_is() {
+fn unreachable_host_fails_its_services_and_the_checks_that_it_has_not_run() {
     let mut history = empty();
     history.add_verdict(Verdict::Pass, minute(100), minute(160));
     history.add_verdict(Verdict::Pass, minute(190), minute(220));
-    let day = |outage| history.excerpt(Period::Day, minute(220), &[outage]).day.percent().unwrap();
-    assert_eq!(day((minute(160), minute(190))), "75.00 %");
-    assert_eq!(day((minute(110), minute(150))), "100 %");
-    assert_eq!(day((minute(0), minute(90))), "100 %", "the check did not exist yet");
+    let day = |outage| {
+        [false, true].map(|is_served| {
+            history.excerpt(Period::Day, minute(220), &[outage], is_served).day.percent().unwrap()
+        })
+    };
+    assert_eq!(day((minute(160), minute(190))), ["75.00 %"; 2]);
+    assert_eq!(day((minute(115), minute(145))), ["100 %", "66.66 %"], "its cable was cut");
+    assert_eq!(day((minute(0), minute(90))), ["100 %"; 2], "the check did not exist yet");
 }
 
 #[test]
@@ -68,7 +72,7 @@ fn old_values_are_thinned_out_and_keep_their_peaks() {
     }
     assert!(sizes[0] == sizes[1] && sizes[0] < 30_000, "{sizes:?}");
     let samples =
-        history.excerpt(Period::Month, minute(70 * DAY - 1), &[]).metrics.remove(0).samples;
+        history.excerpt(Period::Month, minute(70 * DAY - 1), &[], false).metrics.remove(0).samples;
     let peak = samples.iter().find(|slot| slot.value.max == 900.0).unwrap();
     assert_eq!(
         (samples.len(), peak.at, peak.value.min, peak.value.count),
@@ -100,7 +104,7 @@ fn wrong_clock_and_changing_labels_erase_nothing() {
         history.add_value(&datum(&format!("pid-{number}"), 1.0), None, minute(number));
     }
     history.add_value(&datum("pid-0", f64::NAN), None, minute(100));
-    let excerpt = history.excerpt(Period::Week, minute(DAY), &[]);
+    let excerpt = history.excerpt(Period::Week, minute(DAY), &[], false);
     assert_eq!((excerpt.week.pass_ms, excerpt.week.fail_ms), (DAY * 60_000, 0));
     assert_eq!((excerpt.metrics.len(), excerpt.metrics[0].latest.value), (METRICS_MAX, 1.0));
 }

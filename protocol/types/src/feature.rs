@@ -106,6 +106,8 @@ features! {
     RealTypes = 10,
     /// An undo is still offered after an approved start or restart has not helped.
     UndoAfterStart = 10,
+    /// Reports show a failure before it is confirmed. A host says which outages a service has had, and when it is protected.
+    OneVerdict = 10,
 }
 
 impl Format {

@@ -27,6 +27,7 @@ pub mod rendezvous_hash;
 pub mod report;
 pub mod risk;
 pub mod schedule;
+pub mod service_health;
 pub mod service_status;
 pub mod shared_change;
 pub mod silence;

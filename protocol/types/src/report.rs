@@ -69,6 +69,8 @@ numbered! {
         29 => project: String, since ServicePages;
         /// It is a unit of a package, and serves no clients of its own over the network.
         30 => is_system: bool, since ServicePages;
+        /// The latest probe has failed, but the verdict doesn't say so yet.
+        31 => is_confirming: bool, since OneVerdict;
     }
 }
 

@@ -7,6 +7,8 @@ pub enum Health {
     Works(String),
     /// Planned work may explain it, or a recovery is not proven yet.
     Waits(String),
+    /// Its visitors fail, but that may still be a restart or a deploy.
+    Confirming(String),
     Fails(Fault),
     /// Nothing fails, but nothing shows that it works.
     Absent(String),
@@ -52,6 +54,7 @@ impl Health {
     pub fn text(&self) -> &str {
         let (Self::Works(text)
         | Self::Waits(text)
+        | Self::Confirming(text)
         | Self::Fails(Fault { text, .. })
         | Self::Absent(text)
         | Self::Unclear(text)) = self;
@@ -62,10 +65,15 @@ impl Health {
         if let Self::Fails(fault) = self { Some(fault.effect) } else { None }
     }
 
+    /// Whether nothing may be repaired or reported yet.
+    pub const fn waits(&self) -> bool {
+        matches!(self, Self::Waits(_) | Self::Confirming(_))
+    }
+
     pub const fn verdict(&self) -> Verdict {
         match self {
             Self::Works(_) | Self::Absent(_) => Verdict::Pass,
-            Self::Waits(_) | Self::Unclear(_) => Verdict::Unknown,
+            Self::Waits(_) | Self::Confirming(_) | Self::Unclear(_) => Verdict::Unknown,
             Self::Fails(_) => Verdict::Fail,
         }
     }
@@ -73,7 +81,7 @@ impl Health {
     pub const fn status(&self) -> Option<ServiceStatus> {
         match self {
             Self::Works(_) => Some(ServiceStatus::Serving),
-            Self::Waits(_) => Some(ServiceStatus::Starting),
+            Self::Waits(_) | Self::Confirming(_) => Some(ServiceStatus::Starting),
             Self::Fails(_) => Some(ServiceStatus::AnswersWrongly),
             Self::Absent(_) | Self::Unclear(_) => None,
         }

@@ -56,6 +56,7 @@ pub use healing::{Stall, Suspect};
 pub use health::{Effect, Fault, Health};
 pub use left_down::{DownLook, awaits_boot};
 pub use logged::{Logged, Shape};
+pub use outage::KnownOutage;
 pub use progress::{Look, Progress};
 pub use reason_to_ask::{ReasonToAsk, Sign};
 pub use removal::{Files, Removal, RemovalLook};

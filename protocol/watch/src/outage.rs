@@ -9,8 +9,16 @@ use crate::{
     rules::state::Service,
     sample::CheckKind,
 };
-use protocol_types::{id::Name, service_status::ServiceStatus, time::Now};
-use std::{collections::BTreeMap, time::Duration};
+use protocol_types::{
+    id::Name,
+    service_status::ServiceStatus,
+    time::{Now, Timestamp},
+};
+use serde::{Deserialize, Serialize};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// Later failures only belong together if one change has caused them.
 const TOGETHER_WITHIN: Duration = Duration::from_secs(300);
@@ -20,6 +28,37 @@ const BACKENDS_KNOWN_WITHIN: Duration = Duration::from_secs(60);
 const RECHECK_EVERY: Duration = Duration::from_secs(4);
 /// The recipes report a service after so many bad results.
 const FAILS_AFTER: u32 = 2;
+
+/// An outage of a service. Sent between hosts.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KnownOutage {
+    /// The first failed probe.
+    pub began: Timestamp,
+    pub ended: Option<Timestamp>,
+    /// The checks that have failed in it. One of them has its incident.
+    pub checks: BTreeSet<Name>,
+}
+
+/// An outage belongs to each service that has caused or suffered it. The newest comes first.
+pub(crate) fn of_service(results: &Results, service: &str, now: Timestamp) -> Vec<KnownOutage> {
+    let mut all = BTreeMap::<_, (KnownOutage, bool)>::new();
+    for (name, check) in &results.0 {
+        let subject =
+            if check.kind == CheckKind::Site { name.item() } else { Some(&*check.service) };
+        let open = check.failed_at.map(|at| (check.suspected_at.unwrap_or(at), check.outage));
+        for (began, ended, ties) in check.past.all(open, now) {
+            let new = (KnownOutage { began, ended, checks: BTreeSet::new() }, false);
+            let (one, is_its) = all.entry(ties.number.ok_or((name, began))).or_insert(new);
+            (one.began, one.ended) =
+                (one.began.min(began), one.ended.zip(ended).map(|(a, b)| a.max(b)));
+            one.checks.insert(name.clone());
+            *is_its |= subject == Some(service) || ties.culprit.as_deref() == Some(service);
+        }
+    }
+    let mut own = Vec::from_iter(all.into_values().filter(|it| it.1).map(|it| it.0));
+    own.sort_by_key(|it| std::cmp::Reverse(it.began));
+    own
+}
 
 const fn fails(check: &Check) -> bool {
     check.failed_at.is_some() && check.outage.is_some()

@@ -21,28 +21,64 @@ pub(crate) struct Past {
     cure: Option<Cure>,
     /// In the outage that goes on.
     tried: Option<Cure>,
+    /// The service in which the cause of that one lies.
+    culprit: Option<String>,
+    /// What else is known about each of `outages`, by its beginning.
+    ties: Vec<(Timestamp, Ties)>,
+}
+
+/// What connects the outage of a check with others.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Ties {
+    /// The checks with the same number have failed together.
+    pub(crate) number: Option<u64>,
+    pub(crate) culprit: Option<String>,
 }
 
 impl Past {
-    pub(crate) fn add(&mut self, began: Timestamp, now: Timestamp) {
+    pub(crate) fn add(&mut self, began: Timestamp, now: Timestamp, number: Option<u64>) {
         self.outages.retain(|(_, end)| now.since(*end) < KEPT_FOR);
         self.outages.push((began, now));
         self.outages.drain(..self.outages.len().saturating_sub(KEPT_MAX));
         self.cure = self.tried.take();
+        self.ties.push((began, Ties { number, culprit: self.culprit.take() }));
+        self.ties.retain(|(began, _)| self.outages.iter().any(|it| it.0 == *began));
     }
 
-    /// For a new failure. If a restart has only just ended the latest outage, that one goes on, and has no cure.
-    pub(crate) fn forget_false_end(&mut self, now: Timestamp) {
+    /// A search on a host that was just repaired finds nothing, and must not clear the culprit.
+    pub(crate) fn blame(&mut self, service: Option<&str>) {
+        self.culprit = service.map(str::to_owned).or(self.culprit.take());
+    }
+
+    /// Each with its beginning and its end. `open` has the beginning and the number of the one that goes on.
+    pub(crate) fn all(
+        &self,
+        open: Option<(Timestamp, Option<u64>)>,
+        now: Timestamp,
+    ) -> impl Iterator<Item = (Timestamp, Option<Timestamp>, Ties)> {
+        let recent = self.outages.iter().filter(move |(_, end)| now.since(*end) < KEPT_FOR);
+        let ended = recent.map(|(began, end)| {
+            let ties = self.ties.iter().find(|it| it.0 == *began).map(|it| it.1.clone());
+            (*began, Some(*end), ties.unwrap_or_default())
+        });
+        let culprit = self.culprit.clone();
+        ended.chain(open.map(|(began, number)| (began, None, Ties { number, culprit })))
+    }
+
+    /// For a new failure. If a restart has only just ended the latest outage, that one goes on, and has no cure. Returns
+    /// its beginning.
+    pub(crate) fn forget_false_end(&mut self, now: Timestamp) -> Option<Timestamp> {
         let is_recent = self.outages.last().is_some_and(|it| now.since(it.1) < RELAPSES_WITHIN);
-        if is_recent && self.cure != Some(Cure::Undo) {
-            self.outages.pop();
-            self.cure = None;
-        }
+        let (began, _) = self.outages.pop_if(|_| is_recent && self.cure != Some(Cure::Undo))?;
+        self.cure = None;
+        self.culprit = self.ties.pop_if(|it| it.0 == began).and_then(|it| it.1.culprit);
+        Some(began)
     }
 
     /// For a failure that was too short to count.
     pub(crate) fn forget_try(&mut self) {
-        self.tried = None;
+        (self.tried, self.culprit) = (None, None);
     }
 
     /// A sample can show a restart only after the end that it has brought. The loads of an undo are part of it.

@@ -4,7 +4,8 @@
 //! moment. Such a result must last before it ends an incident.
 
 use crate::{
-    health::Health,
+    health::{Effect, Fault, Health},
+    life::ANSWERS_WITHIN,
     past::Past,
     sample::{Cause, CheckKind, CheckResult},
 };
@@ -50,6 +51,8 @@ pub(crate) struct Check {
     pub(crate) failed_before_at: Option<Timestamp>,
     pub(crate) proven_at: Option<Timestamp>,
     pub(crate) failed_at: Option<Timestamp>,
+    /// The first failed probe in a row. A site fails for a while before that is confirmed.
+    pub(crate) suspected_at: Option<Timestamp>,
     pub(crate) outage: Option<u64>,
     pub(crate) cause: Cause,
     pub(crate) past: Past,
@@ -99,11 +102,15 @@ impl Check {
             && (fails || (is_stop && !result.lacks_container) || result.is_starting);
         latest.interrupted_at = is_interrupted.then(|| latest.interrupted_at.unwrap_or(now.mono));
         let evidence_until = latest.evidence_until.take().unwrap_or(now.wall);
+        if self.failed_at.is_none() {
+            let is_suspected = fails || result.is_confirming;
+            self.suspected_at = is_suspected.then(|| self.suspected_at.unwrap_or(now.wall));
+        }
         if result.verdict != Verdict::Pass && !is_stop {
             latest.doubtful_since = None;
             latest.is_forgotten &= !fails;
             if fails && self.failed_at.is_none() {
-                self.past.forget_false_end(now.wall);
+                self.suspected_at = self.past.forget_false_end(now.wall).or(self.suspected_at);
                 self.proven_at = self.proven_at.map(|at| at.min(evidence_until));
                 (self.failed_at, self.outage, self.cause) =
                     (Some(now.wall), None, Cause::default());
@@ -120,8 +127,9 @@ impl Check {
         } else {
             if let Some(began) = self.failed_at.take() {
                 (self.failed_before_at, self.well_since) = (Some(began), now.wall);
+                let first = self.suspected_at.take().unwrap_or(began);
                 if result.incident.is_some() || now.wall.since(began) >= DOUBTFUL_FOR {
-                    self.past.add(began, now.wall);
+                    self.past.add(first, now.wall, self.outage);
                 }
                 self.past.forget_try();
             }
@@ -146,6 +154,17 @@ impl Check {
             return Some(Health::Unclear(format!(
                 "may still fail, because {file} was damaged; if it works, close the incident"
             )));
+        }
+        if result.has_no_port && result.verdict == Verdict::Pass {
+            let first = *self.latest.doubtful_since.get_or_insert(now);
+            return Some(if now < result.started.unwrap_or(first) + ANSWERS_WITHIN {
+                Health::Waits("runs, but doesn't listen yet".to_owned())
+            } else {
+                Health::Fails(Fault {
+                    text: "runs, but doesn't listen".to_owned(),
+                    effect: Effect::Loss,
+                })
+            });
         }
         let lasts = if self.latest.is_forgotten && is_passive {
             FOUND_AGAIN_WITHIN

@@ -272,6 +272,12 @@ pub struct CheckResult {
     pub is_starting: bool,
     #[serde(default)]
     pub is_absent: bool,
+    /// Its probe has failed, but that may still be planned work.
+    #[serde(default)]
+    pub is_confirming: bool,
+    /// Its unit runs, and listens on no port. The host only looks during an incident.
+    #[serde(default)]
+    pub has_no_port: bool,
     #[serde(default)]
     pub lacks_container: bool,
     /// The start of the latest run of its service.

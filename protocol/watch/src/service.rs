@@ -123,8 +123,17 @@ fn while_down(
     }
 }
 
-/// All is learned anew, except for the routes that work.
+/// Whether a site fails with 5xx, or gives no answer.
+pub(crate) fn has_server_error(site: &Service) -> bool {
+    site.deviations.get(&Signal::Answer).is_some_and(|it| !(1..500).contains(&it.status))
+}
+
+/// All is learned anew, except for the routes that work. No one can want an error of the server, so that stays.
 pub(crate) fn accept(service: &mut Service) {
+    // The error of a site that has left its settings is an old one.
+    if has_server_error(service) && service.deviations.get(&Signal::Successor).is_none() {
+        return;
+    }
     let Service { good: GoodState { routes, server, accepted_error, .. }, deviations, .. } =
         std::mem::take(service);
     service.good = GoodState { routes, server, accepted_error, ..GoodState::default() };

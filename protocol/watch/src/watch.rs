@@ -6,7 +6,7 @@ use crate::{
     healing::{self, Stall, Suspect},
     health::Health,
     life::Titles,
-    outage,
+    outage::{self, KnownOutage},
     reason_to_ask::ReasonToAsk,
     requests::Tally,
     results::{Check, Results, Times},
@@ -18,7 +18,7 @@ use crate::{
         timers::Timer,
         visitors,
     },
-    sample::{CheckKind, Input, Loads, Sample},
+    sample::{CheckKind, CheckResult, Input, Loads, Sample},
     search::{Search, restart::Conditions},
     service,
     undo::Harm,
@@ -112,10 +112,15 @@ impl Watch {
             }
             Input::Checked { check, result } => {
                 let loss = self.loss.clone();
+                let has_no_port = result.has_no_port && self.had_ports(&result.service);
+                let result = &CheckResult { has_no_port, ..result.clone() };
                 return self.change_check(check, |it| it.record(result, loss.as_ref(), now));
             }
             Input::Explained { check, cause } => {
-                self.change_check(check, |it| it.cause.clone_from(cause))
+                self.change_check(check, |it| {
+                    it.cause.clone_from(cause);
+                    it.past.blame(cause.service.as_deref());
+                });
             }
             Input::Repaired { check } => {
                 let own = self.checks.0.get(check)?;
@@ -418,6 +423,11 @@ impl Watch {
         Some((OutagePart { number, awaits_backend }, due.collect()))
     }
 
+    /// The outages that a service or a site has suffered or caused in the last 30 days.
+    pub fn outages_of(&self, service: &str, now: Timestamp) -> Vec<KnownOutage> {
+        outage::of_service(&self.checks, service, now)
+    }
+
     /// For a check that fails.
     pub fn earlier_outages(&self, check: &Name, now: Timestamp) -> Option<EarlierOutages> {
         self.checks.0.get(check).filter(|it| it.failed_at.is_some())?.past.earlier(now)
@@ -443,8 +453,7 @@ impl Watch {
 
     /// Whether a site fails with 5xx, or gives no answer.
     pub fn has_server_error(&self, url: &str) -> bool {
-        let failure = self.services.get(url).and_then(|it| it.deviations.get(&Signal::Answer));
-        failure.is_some_and(|it| !(1..500).contains(&it.status))
+        self.services.get(url).is_some_and(service::has_server_error)
     }
 
     /// Whether a rule follows its state, and finds it running or stopped. A user's own check and an ignored service have

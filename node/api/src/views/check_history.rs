@@ -14,6 +14,7 @@ use protocol::{
     },
 };
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct CheckHistoryView {
@@ -83,22 +84,65 @@ pub const fn is_recorded(check: &Check) -> bool {
     !matches!(check.probe, Probe::Aggregate(_) | Probe::Job(_) | Probe::Alert(_))
 }
 
+/// The check and its items that a host reports.
+fn reported<'a>(agent: &'a Agent, peer: PeerId, check: &'a Name) -> impl Iterator<Item = &'a Name> {
+    let all = agent.view().report(peer).into_iter().flat_map(|it| it.checks.range(check.clone()..));
+    let own = all.map(|(name, _)| name).take_while(|it| it.as_str().starts_with(check.as_str()));
+    own.filter(|it| it.base() == *check)
+}
+
+/// Whether a host reports the check, or one of its items.
+pub fn is_reported(agent: &Agent, peer: PeerId, check: &Name) -> bool {
+    reported(agent, peer, check).next().is_some()
+}
+
 /// The worst current verdict of a check and its items on a host.
 pub fn verdict_of(agent: &Agent, peer: PeerId, check: &Name) -> Option<Verdict> {
-    let states = agent.view().report(peer)?.checks.range(check.clone()..);
-    let own = states.take_while(|(name, _)| name.as_str().starts_with(check.as_str()));
-    own.filter(|(name, _)| name.base() == *check)
-        .map(|(_, state)| state.verdict)
-        .reduce(Verdict::worse)
+    let all = reported(agent, peer, check).filter_map(|it| agent.context().shown_verdict(peer, it));
+    all.reduce(Verdict::worse)
+}
+
+/// The worst current verdict of each check that doesn't pass everywhere, and the number of its hosts or jobs that don't.
+pub fn ailing_checks(agent: &Agent) -> BTreeMap<Name, (Verdict, usize)> {
+    let (context, ledger) = (agent.context(), agent.ledger());
+    let mut hosts = BTreeSet::from_iter(agent.view().confirming().map(|(peer, _)| peer));
+    hosts.extend(agent.view().failing_peers().map(|(peer, ..)| peer));
+    hosts.extend(ledger.roster().members().map(|it| it.0).filter(|it| !context.is_heard(*it)));
+    hosts.retain(|it| ledger.roster().member(*it).is_some());
+    let mut all = BTreeMap::<Name, (Verdict, usize)>::new();
+    let mut count = |check: &Name, verdict: Verdict| {
+        if verdict != Verdict::Pass {
+            let (worst, count) = all.entry(check.clone()).or_insert((verdict, 0));
+            (*worst, *count) = (worst.worse(verdict), *count + 1);
+        }
+    };
+    for peer in hosts {
+        let names = agent.view().report(peer).into_iter().flat_map(|it| it.checks.keys());
+        for check in BTreeSet::from_iter(names.map(Name::base)) {
+            count(&check, verdict_of(agent, peer, &check).unwrap_or(Verdict::Pass));
+        }
+    }
+    for check in ledger.documents().checks() {
+        if let Some(hosts) = context.count_hosts(check) {
+            count(&check.name, hosts.verdict());
+        }
+    }
+    let jobs = ledger.whole().into_iter().flat_map(|it| it.job_store().jobs());
+    for job in jobs.filter(|it| it.trouble.is_some()) {
+        let checks = super::job_row(agent, job, ledger.last_at()).checks;
+        for check in checks.iter().filter_map(|it| Name::parse(it.as_str()).ok()) {
+            count(&check, Verdict::Fail);
+        }
+    }
+    all
 }
 
 /// The hosts that run a check, by name. Those on which it doesn't pass come first.
 pub fn hosts_running<'a>(agent: &'a Agent, check: &'a Check) -> Vec<(PeerId, &'a Member)> {
     let is_shared = check.from.is_some() || check.is_unbound();
     let hosts = agent.ledger().roster().selected(&check.selector).filter(|_| is_recorded(check));
-    let mut hosts: Vec<_> = hosts
-        .filter(|(peer, _)| !is_shared || verdict_of(agent, *peer, &check.name).is_some())
-        .collect();
+    let mut hosts: Vec<_> =
+        hosts.filter(|(peer, _)| !is_shared || is_reported(agent, *peer, &check.name)).collect();
     hosts.sort_by_cached_key(|(peer, member)| {
         let verdict = verdict_of(agent, *peer, &check.name);
         (verdict != Some(Verdict::Fail), verdict == Some(Verdict::Pass), member.info().name.clone())

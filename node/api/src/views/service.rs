@@ -8,7 +8,7 @@ use super::{
     services::{ServiceRow, states_on},
 };
 use crate::Failure;
-use node_changes::description::ServiceDescription;
+use node_changes::description::{KnownOutage, ServiceDescription};
 use protocol::{
     agent::{Agent, risks::known_risks},
     document::problem::did_you_mean,
@@ -16,6 +16,8 @@ use protocol::{
     ledger::incident::Incident,
     types::{
         id::{IncidentId, PeerId},
+        service_health::ServiceHealth,
+        silence::Silence,
         time::Timestamp,
         verdict::Verdict,
     },
@@ -56,6 +58,8 @@ pub struct ServiceView {
     /// All further fields are about this host.
     pub host: String,
     pub state: String,
+    #[serde(skip)]
+    pub health: ServiceHealth,
     /// What an open incident means for its users, such as `shop.example is down`.
     pub effect: Option<String>,
     /// The results of its checks that don't pass.
@@ -90,6 +94,8 @@ pub struct LinkedService {
     pub name: String,
     /// `None` if this host doesn't watch it.
     pub state: Option<String>,
+    #[serde(skip)]
+    pub health: ServiceHealth,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -156,16 +162,30 @@ impl ChosenService {
         Ok(Self { peer: peer.ok_or_else(missing)?, row })
     }
 
-    /// Newest first.
-    pub fn incidents<'a>(&self, agent: &'a Agent, now: Timestamp) -> Vec<&'a Incident> {
+    /// Those of its own checks, of the outages that it has suffered or caused, and of its unreachable host. Newest first.
+    pub fn incidents<'a>(
+        &self,
+        agent: &'a Agent,
+        description: &ServiceDescription,
+        now: Timestamp,
+    ) -> Vec<&'a Incident> {
         let checks = checks_of(agent, self.peer, &self.row.name);
+        let is_served = checks.iter().any(|it| agent.context().is_served_by_host(self.peer, it));
         let days = Period::Month.span().as_secs() / 86_400;
-        let own = agent.ledger().recent_incidents(now, days.try_into().unwrap_or_default());
-        let own = own.filter(|it| {
-            it.peer == self.peer && it.trigger.check().is_some_and(|check| checks.contains(check))
+        let all = agent.ledger().recent_incidents(now, days.try_into().unwrap_or_default());
+        let own = all.filter(|it| it.peer == self.peer).filter(|it| {
+            it.trigger.check().is_some_and(|check| checks.contains(check))
+                || description.outages.iter().any(|outage| is_part(it, outage))
+                || (is_served && it.trigger.silence() == Some(Silence::Unreachable))
         });
         own.collect()
     }
+}
+
+fn is_part(incident: &Incident, outage: &KnownOutage) -> bool {
+    incident.trigger.check().is_some_and(|it| outage.checks.contains(it))
+        && incident.closed_at.is_none_or(|at| at >= outage.began)
+        && outage.ended.is_none_or(|at| incident.trigger.since() <= at)
 }
 
 /// One check can pass while another one fails.
@@ -188,11 +208,13 @@ impl ServiceView {
     ) -> Self {
         let (ChosenService { row, peer }, description) = (chosen, &answers.description);
         let (host, states) = (agent.ledger().roster().name(*peer), states_on(agent, *peer));
-        let state_of = |name: &str| states.iter().find(|it| it.0 == name).map(|it| it.1.to_owned());
-        let linked = |names: Vec<String>| {
-            let all = names.into_iter().take(LIST_MAX);
-            Vec::from_iter(all.map(|name| LinkedService { state: state_of(&name), name }))
+        let link = |name: String| {
+            let found = states.iter().find(|it| it.0 == name);
+            let (state, health) = found.map(|it| (it.1.to_owned(), it.2)).unzip();
+            LinkedService { name, state, health: health.unwrap_or_default() }
         };
+        let linked =
+            |names: Vec<String>| Vec::from_iter(names.into_iter().take(LIST_MAX).map(link));
         let servers = description.servers.iter().map(|it| {
             it.port.map_or_else(|| it.host.clone(), |port| format!("{}:{port}", it.host))
         });
@@ -203,28 +225,35 @@ impl ServiceView {
         };
         let checks = checks_of(agent, *peer, &row.name);
         let results = checks.iter().filter_map(|check| agent.view().check(*peer, check));
-        let mut findings = Vec::from_iter(
-            results.filter(|it| it.verdict != Verdict::Pass).map(|it| it.summary.clone()),
-        );
+        let is_unproven =
+            states.iter().any(|it| it.0 == row.name && it.2 == ServiceHealth::Unproven);
+        let results = results.filter(|it| it.verdict != Verdict::Pass || is_unproven);
+        let mut findings = Vec::from_iter(results.map(|it| it.summary.clone()));
         findings.dedup();
         let risks = known_risks(agent.context()).into_iter().filter(|it| {
             let subject = it.risk.subject.as_str();
             it.peer == *peer
                 && description.sites.iter().chain([&row.name]).any(|name| is_name_of(subject, name))
         });
-        let incidents = chosen.incidents(agent, until);
+        let incidents = chosen.incidents(agent, description, until);
         let outages = incidents.iter().map(|it| ServiceOutage {
             incident: it.id,
-            began: it.trigger.since().min(it.opened_at),
+            began: (description.outages.iter().filter(|one| is_part(it, one)).map(|one| one.began))
+                .fold(it.trigger.since().min(it.opened_at), Timestamp::min),
             ended: it.closed_at,
             was_repaired: it.was_repaired(),
         });
-        let start = period.start(until);
+        let (start, LinkedService { state, health, .. }) =
+            (period.start(until), link(row.name.clone()));
         let changes = description.changes.iter().filter(|it| it.at >= start).take(LIST_MAX);
         Self {
             schema: SCHEMA,
-            state: state_of(&row.name).unwrap_or_default(),
-            effect: incidents.iter().find_map(|it| agent.context().effect_of(it)),
+            state: state.unwrap_or_default(),
+            health,
+            effect: (incidents
+                .iter()
+                .filter(|it| it.trigger.check().is_some_and(|it| checks.contains(it))))
+            .find_map(|it| agent.context().effect_of(it)),
             findings,
             problem: answers.problem.clone(),
             version: description.version.clone(),
@@ -273,6 +302,8 @@ impl ServiceView {
             "crashed" => "has crashed".to_owned(),
             "looping" => "keeps crashing".to_owned(),
             "not-ours" => "has failed".to_owned(),
+            "confirming" => "has failed its latest check".to_owned(),
+            "unproven" => "has not shown that it works".to_owned(),
             "unknown" => "has no known state".to_owned(),
             other => format!("is {}", other.replace('-', " ")),
         };

@@ -6,6 +6,8 @@ use protocol::{
     types::{
         health_report::CheckState,
         id::{Name, PeerId},
+        report::CheckDetails,
+        service_health::ServiceHealth,
         service_status::ServiceStatus,
         time::Timestamp,
         verdict::Verdict,
@@ -51,6 +53,8 @@ pub struct ServiceOnHost {
     pub verdict: String,
     #[schemars(with = "super::envelope::Time")]
     pub since: Timestamp,
+    #[serde(skip)]
+    pub health: ServiceHealth,
 }
 
 /// What one check says about a service.
@@ -59,6 +63,7 @@ pub(super) struct Seen<'a> {
     peer: PeerId,
     pub(super) check: &'a Name,
     state: &'a CheckState,
+    health: ServiceHealth,
     status: Option<ServiceStatus>,
     asks_server: bool,
     project: String,
@@ -66,18 +71,14 @@ pub(super) struct Seen<'a> {
 }
 
 impl Seen<'_> {
-    fn severity(&self) -> u8 {
-        match self.status.map(ServiceStatus::verdict) {
-            Some(Verdict::Pass) => 0,
-            Some(Verdict::Unknown) | None => 1,
-            Some(Verdict::Warn) => 2,
-            Some(Verdict::Fail) => 3,
-        }
+    /// Among hosts, one without proof must show beside those that work.
+    fn severity(&self) -> (bool, ServiceHealth) {
+        (self.health != ServiceHealth::Works, self.health)
     }
 
     /// A cause comes before its effects, and an answer of the server before the state of its unit.
     fn weight(&self) -> impl Ord + use<> {
-        (self.state.muted_by.is_none(), self.severity(), self.asks_server)
+        (self.state.muted_by.is_none(), self.health, self.asks_server)
     }
 
     fn merge(&mut self, mut other: Self) {
@@ -91,58 +92,51 @@ impl Seen<'_> {
     }
 
     fn word(&self) -> &'static str {
-        self.status.map_or(UNKNOWN, ServiceStatus::as_str)
+        match self.health {
+            ServiceHealth::Unproven => "unproven",
+            ServiceHealth::Works => ServiceStatus::Serving.as_str(),
+            ServiceHealth::Unknown => UNKNOWN,
+            ServiceHealth::Starting => ServiceStatus::Starting.as_str(),
+            ServiceHealth::Confirming => "confirming",
+            ServiceHealth::Stopped => ServiceStatus::Stopped.as_str(),
+            ServiceHealth::Unreachable => "unreachable",
+            ServiceHealth::Down => self.status.unwrap_or(ServiceStatus::AnswersWrongly).as_str(),
+        }
     }
 }
 
 /// The services of one host, each with whether it is a site.
 pub(super) fn on_host(agent: &Agent, peer: PeerId) -> BTreeMap<(bool, String), Seen<'_>> {
-    let is_up =
-        agent.ledger().roster().is_running(peer) && agent.view().is_alive(peer) != Some(false);
     let mut all = BTreeMap::<_, Seen<'_>>::new();
     for (check, state) in agent.view().report(peer).into_iter().flat_map(|report| &report.checks) {
         let Some(spec) = agent.ledger().documents().check(&check.base()) else { continue };
         let details = agent.view().details(peer, check);
-        let (key, status) = match (&spec.probe, details.status) {
-            (Probe::Site(_), Some(status)) => {
-                ((true, check.item().unwrap_or(check.as_str()).to_owned()), Some(status))
+        let key = match (&spec.probe, details.status) {
+            // A site that has left its settings has no server.
+            (Probe::Site(_), status) if status.is_some() || !details.service.is_empty() => {
+                (true, check.item().unwrap_or(check.as_str()).to_owned())
             }
-            (_, Some(status)) => ((false, details.service), Some(status)),
+            (_, Some(_)) => (false, details.service),
             (Probe::Http(_), None) if spec.service.is_none() && !spec.is_unbound() => {
-                let status = match state.verdict {
-                    Verdict::Pass | Verdict::Warn => Some(ServiceStatus::Serving),
-                    Verdict::Fail => Some(ServiceStatus::AnswersWrongly),
-                    Verdict::Unknown => None,
-                };
-                ((true, check.to_string()), status)
+                (true, check.to_string())
             }
             (_, None) => continue,
         };
         let asks_server = matches!(spec.probe, Probe::Http(_) | Probe::Tcp(_));
-        let (status, project, is_system) =
-            (status.filter(|_| is_up), details.project, details.is_system);
-        let seen = Seen { peer, check, state, status, asks_server, project, is_system };
+        let CheckDetails { status, project, is_system, .. } = details;
+        let health = agent.context().health_of(peer, check).unwrap_or_default();
+        let seen = Seen { peer, check, state, health, status, asks_server, project, is_system };
         match all.entry(key) {
             Entry::Vacant(place) => drop(place.insert(seen)),
             Entry::Occupied(mut place) => place.get_mut().merge(seen),
         }
     }
-    hide_false_starts(&mut all);
     all
 }
 
-/// A site gets time for its errors, as if its application started. That is no start if a service has died.
-fn hide_false_starts(all: &mut BTreeMap<(bool, String), Seen<'_>>) {
-    use ServiceStatus::{CannotStart, Crashed, Looping, Starting};
-    if all.values().any(|it| matches!(it.status, Some(Crashed | CannotStart | Looping))) {
-        let sites = all.iter_mut().filter(|((is_site, _), _)| *is_site);
-        sites.for_each(|(_, it)| it.status = it.status.filter(|it| *it != Starting));
-    }
-}
-
 /// The state of each service of a host.
-pub fn states_on(agent: &Agent, peer: PeerId) -> Vec<(String, &'static str)> {
-    on_host(agent, peer).into_iter().map(|((_, name), seen)| (name, seen.word())).collect()
+pub fn states_on(agent: &Agent, peer: PeerId) -> Vec<(String, &'static str, ServiceHealth)> {
+    on_host(agent, peer).into_iter().map(|((_, name), it)| (name, it.word(), it.health)).collect()
 }
 
 impl ServiceRow {
@@ -172,14 +166,11 @@ impl ServiceRow {
                 host: roster.name(seen.peer),
                 check: seen.check.clone(),
                 state: seen.word().to_owned(),
-                verdict: seen
-                    .status
-                    .map_or(Verdict::Unknown, ServiceStatus::verdict)
-                    .as_str()
-                    .to_owned(),
+                verdict: seen.health.verdict().as_str().to_owned(),
+                health: seen.health,
                 since: seen.state.since,
             });
-            let worst = hosts.first().map_or(0, Seen::severity);
+            let worst = hosts.first().map(Seen::severity);
             let project = hosts.iter().map(|it| &it.project).max().cloned().unwrap_or_default();
             let is_system = hosts.iter().any(|it| it.is_system);
             let row = Self { name, is_site, states, hosts: named.collect(), project, is_system };
@@ -214,39 +205,8 @@ impl ServiceRow {
         format!("{} on {hosts}", state.replace('-', " "))
     }
 
-    /// Whether it is down on a host that is up.
+    /// Whether it is known to be down on a host.
     pub fn is_down(&self) -> bool {
         matches!(self.verdict(), Some(Verdict::Warn | Verdict::Fail))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{super::test_fixtures::Sample, *};
-
-    #[test]
-    fn site_is_not_called_starting_beside_a_service_that_has_died() {
-        use ServiceStatus::{CannotStart, Starting};
-        let sample = Sample::with_failing_check();
-        let (peer, _) = sample.agent.ledger().roster().by_name("web-1").unwrap();
-        let (check, state) =
-            sample.agent.view().report(peer).unwrap().checks.iter().next().unwrap();
-        let seen = |status| Seen {
-            peer,
-            check,
-            state,
-            status: Some(status),
-            asks_server: false,
-            project: String::new(),
-            is_system: false,
-        };
-        for (application, expected) in [(Starting, "starting"), (CannotStart, UNKNOWN)] {
-            let site = (true, "shop.example".to_owned());
-            let mut all =
-                [((false, "shop".to_owned()), seen(application)), (site.clone(), seen(Starting))]
-                    .into();
-            hide_false_starts(&mut all);
-            assert_eq!(all[&site].word(), expected);
-        }
     }
 }

@@ -21,6 +21,7 @@ use protocol::{
         operators::Trust,
         peer_info::{PeerInfo, Run},
         refusal::Refusal,
+        report::{CheckDetails, ReportDetails},
         silence::Silence,
         time::{Now, Timestamp},
         verdict::Verdict,
@@ -344,6 +345,16 @@ impl Sample {
     }
 
     pub fn report(&mut self, place: u8, verdict: Verdict, since: u64) {
+        self.report_details(place, verdict, since, CheckDetails::default());
+    }
+
+    pub fn report_details(
+        &mut self,
+        place: u8,
+        verdict: Verdict,
+        since: u64,
+        details: CheckDetails,
+    ) {
         let state = CheckState {
             verdict,
             since: at(since),
@@ -359,7 +370,10 @@ impl Sample {
             sequence: self.index,
             checks: BTreeMap::from([(name("web-alive"), state)]),
             facts: BTreeMap::from([("kernel".to_owned(), "6.12".to_owned())]),
-            details: Default::default(),
+            details: ReportDetails {
+                checks: [(name("web-alive"), details)].into(),
+                ..Default::default()
+            },
         };
         self.input(Input::ReportReceived(SignedReport::new(report, Format::NEWEST, |bytes| {
             key(place).sign(bytes)

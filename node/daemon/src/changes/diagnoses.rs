@@ -88,8 +88,12 @@ fn with_texts(diagnosis: Diagnosis, map: impl Fn(String) -> String) -> Diagnosis
     }
 }
 
-/// For an incident that is over, it returns what people were told last.
+/// For an incident that is over, it returns the best findings that people have got.
 pub(crate) async fn own(daemon: &Daemon, id: IncidentId) -> Result<Diagnosis, String> {
+    let is_over = daemon.agent().ledger().incidents().get(&id).is_some_and(|it| it.state.is_over());
+    if let Some(cause) = daemon.host.changes.cause(id).filter(|_| is_over) {
+        return Ok(cause.limited_to(daemon.agent().ledger().format()));
+    }
     let at_hand = failing(daemon, id)
         .and_then(|(incident, _)| Some((latest_findings(daemon, &incident)?.found, incident)));
     let found = tokio::time::timeout(INVESTIGATE_WITHIN, Box::pin(explanation(daemon, id))).await;

@@ -72,12 +72,8 @@ pub(crate) async fn annotate(daemon: &Arc<Daemon>, check: &Check, judged: &mut J
     let opened_at = |it: &Incident| {
         matches!(it.trigger, Trigger::Check { verdict: Verdict::Fail, .. }).then_some(it.opened_at)
     };
-    record_result(
-        &daemon.host.facts,
-        check,
-        judged,
-        of_incident(daemon, check, opened_at).flatten(),
-    );
+    let incident = of_incident(daemon, check, opened_at).flatten();
+    record_result(&daemon.host.facts, check, judged, incident).await;
     if let Some(summary) = count_crashes(&daemon.host.facts, check, judged) {
         let now = daemon.now();
         warn_of_crashes(&mut daemon.agent(), now, &judged.details.service, &summary);

@@ -14,7 +14,7 @@ use node_system::{facts::service_memory::ask_watch, services::uptime};
 use protocol::{
     agent::output::Variables,
     document::{Check, Probe},
-    types::verdict::Verdict,
+    types::{service_health::ServiceHealth, verdict::Verdict},
 };
 use protocol_watch::{Decision, Harm, Proof, Recovery};
 use std::{
@@ -198,7 +198,7 @@ impl Restoration<'_> {
         let Judged { run, details, .. } =
             Box::pin(check_runner::judge(self.daemon, check, variables.clone())).await;
         match run.verdict {
-            Verdict::Pass if !details.is_absent => Ok(true),
+            _ if ServiceHealth::is_proven_by(run.verdict, &details) => Ok(true),
             // A service is not called stable for a while after a crash loop.
             Verdict::Warn if self.involved.first().is_some_and(|it| services.is_on_trial(it)) => {
                 Ok(true)

@@ -11,7 +11,7 @@ use protocol::{
     agent::{Input, Observation, output::Variables},
     document::{Check, Probe},
     record::Trigger,
-    types::{id::Name, report::CheckDetails, verdict::Verdict},
+    types::{id::Name, report::CheckDetails, service_health::ServiceHealth, verdict::Verdict},
 };
 use protocol_watch::life::Launch;
 use std::time::Duration;
@@ -43,7 +43,7 @@ pub(crate) async fn run_scheduled(
         crate::changes::failures::annotate(daemon, &check, &mut judged).await;
         judged
     };
-    let Judged { mut run, observation, details, .. } =
+    let Judged { mut run, observation, details, awaits_restart } =
         daemon.shutdown.cancel_commands.run_until_cancelled(Box::pin(observed)).await?;
     // The start of a recipe needs no supervisor.
     if run.verdict == Verdict::Fail
@@ -55,12 +55,16 @@ pub(crate) async fn run_scheduled(
     daemon.checks.service_watch.follow(&check, run.verdict);
     let usual = daemon.checks.models.usual(&check, daemon.now().wall);
     daemon.checks.models.judge(&check, &mut run, daemon.now().wall);
+    let is_starting = observation == Some(Observation::Starting);
+    let is_of_service = !details.service.is_empty() || matches!(check.probe, Probe::Http(_));
+    let is_confirming = details.is_confirming
+        || (is_of_service && (run.verdict == Verdict::Fail || awaits_restart));
+    let details = CheckDetails { is_starting, is_confirming, ..details };
     // The run that lists the items of a check says nothing about their health.
     if check.items().is_none() {
-        daemon.history.recorder.record(&check, &run, &usual, daemon.log_now());
+        let counted = ServiceHealth::in_history(run.verdict, &details);
+        daemon.history.recorder.record(&check, (&run, counted), &usual, daemon.log_now());
     }
-    let is_starting = observation == Some(Observation::Starting);
-    let details = CheckDetails { is_starting, ..details };
     if let Some(observation) = observation {
         daemon.tell(Input::CheckObserved { check: check.name.clone(), observation }).await;
     }

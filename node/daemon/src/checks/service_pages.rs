@@ -16,7 +16,7 @@ use node_changes::description::{ServiceDescription, describe_service, logs_of_se
 use protocol::{
     history::{Excerpt, Period},
     record::log_request::SignedLogRequest,
-    types::{id::PeerId, operators::Scope},
+    types::{id::PeerId, numbered::Numbered, operators::Scope},
 };
 use std::time::Duration;
 
@@ -43,7 +43,7 @@ pub(crate) async fn own_description(
     for text in titles.chain(found.gaps.iter_mut().flatten()).chain([&mut found.version]) {
         *text = outgoing::redacted(daemon, text).into();
     }
-    Ok(found)
+    Ok(found.limited_to(daemon.agent().ledger().format()))
 }
 
 async fn description(

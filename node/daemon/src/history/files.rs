@@ -215,9 +215,13 @@ mod tests {
             files.add(&mut recent, &BTreeSet::new()).unwrap();
             assert!(recent.is_empty() && (10 << 20..15 << 20).contains(&used()), "{}", used());
         }
-        let kept =
-            files.read(&file_name(&name(70))).unwrap().unwrap().excerpt(Period::Month, NOW, &[]);
-        assert_eq!(kept.month, full.excerpt(Period::Month, NOW, &[]).month);
+        let kept = files.read(&file_name(&name(70))).unwrap().unwrap().excerpt(
+            Period::Month,
+            NOW,
+            &[],
+            false,
+        );
+        assert_eq!(kept.month, full.excerpt(Period::Month, NOW, &[], false).month);
         assert!((1..16).contains(&kept.metrics.len()), "{}", kept.metrics.len());
     }
 

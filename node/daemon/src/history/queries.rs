@@ -24,7 +24,12 @@ use protocol::{
         operators::Scope,
     },
 };
-use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io,
+    sync::Arc,
+    time::Duration,
+};
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 
@@ -43,19 +48,23 @@ pub(crate) async fn own(
 ) -> Result<Vec<Excerpt>, Failure> {
     let _turn = daemon.history.reads.lock().await;
     let (recorder, now) = (Arc::clone(&daemon.history.recorder), daemon.log_now());
-    let (outages, running, main) = {
+    let (outages, running, main, served) = {
         let agent = daemon.agent();
         let running = agent
             .view()
             .report(daemon.me)
             .map(|report| Vec::from_iter(report.checks.keys().cloned()));
         let outages = check_history::outages(agent.ledger(), daemon.me, now);
-        (outages, running.unwrap_or_default(), main_checks(&agent, daemon.me))
+        let running = BTreeSet::from_iter(running.into_iter().flatten());
+        let mut served = running.clone();
+        served.retain(|it| !outages.is_empty() && agent.context().is_served_by_host(daemon.me, it));
+        (outages, running, main_checks(&agent, daemon.me), served)
     };
     let reading = run_blocking(move || {
         let mut all = BTreeMap::new();
         recorder.visit(check.as_ref(), now, |history| {
-            let mut excerpt = history.excerpt(period, now, &outages);
+            let mut excerpt =
+                history.excerpt(period, now, &outages, served.contains(history.name()));
             if results_max == usize::MAX {
                 excerpt.verdicts = Vec::new();
                 excerpt.metrics.iter_mut().for_each(|metric| metric.samples = Vec::new());

@@ -72,11 +72,11 @@ impl Recorder {
         Arc::new(Self { recent: Mutex::default(), files: Mutex::new(Files::of(data)) })
     }
 
-    /// `usual` are the learned ranges of the metrics.
+    /// The time until the next run counts as `verdict`. `usual` are the learned ranges of the metrics.
     pub(crate) fn record(
         &self,
         check: &Check,
-        run: &CheckRun,
+        (run, verdict): (&CheckRun, Verdict),
         usual: &BTreeMap<String, (f64, f64)>,
         at: Timestamp,
     ) {
@@ -90,9 +90,7 @@ impl Recorder {
         let stale_at = at.plus(
             check.every.saturating_mul(2).saturating_add(check.timeout).min(check.stale_after),
         );
-        recent
-            .latest
-            .insert(check.name.clone(), Latest { verdict: run.verdict, counted: at, stale_at });
+        recent.latest.insert(check.name.clone(), Latest { verdict, counted: at, stale_at });
         for datum in &run.data {
             recent.history(&check.name).add_value(datum, usual.get(&datum.label).copied(), at);
         }

@@ -53,7 +53,7 @@ pub(super) fn register(
         }
     }
     let states = Values::default();
-    for (service, state) in node_api::views::services::states_on(agent, me) {
+    for (service, state, _) in node_api::views::services::states_on(agent, me) {
         states.get_or_create(&vec![label("service", &service), label("state", state)]).set(1.0);
     }
     registry.register(

@@ -131,7 +131,7 @@ pub async fn run_with_details(
             None => Box::pin(judge(check, environment, tools, &mask)).await,
         }
     };
-    let Judged { mut run, mut observation, mut details, first_seen, awaits_restart } =
+    let Judged { mut run, mut observation, mut details, awaits_restart } =
         Box::pin(resting::unless_it_starts(tools, check, judged)).await;
     if may_quote {
         masking::mask_and_cut(&mut run, &mask);
@@ -155,7 +155,7 @@ pub async fn run_with_details(
     run.summary = summary_of(&run.summary);
     run.took = started.elapsed();
     details.is_starting = observation == Some(Observation::Starting);
-    Judged { run, observation, details, first_seen, awaits_restart }
+    Judged { run, observation, details, awaits_restart }
 }
 
 /// Runs the probe, and considers the state of its service.

@@ -52,7 +52,10 @@ pub(super) async fn probe(
         fault = match work::examine(facts, check, subject).await? {
             Health::Works(_) => None,
             Health::Fails(fault) => Some(fault),
-            other @ (Health::Waits(_) | Health::Absent(_) | Health::Unclear(_)) => {
+            other @ (Health::Waits(_)
+            | Health::Confirming(_)
+            | Health::Absent(_)
+            | Health::Unclear(_)) => {
                 return Ok(Judged::of_health(&other, name, name));
             }
         };

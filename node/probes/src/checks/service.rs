@@ -29,7 +29,7 @@ use protocol_watch::{
     Effect, Health, Input, UnitFinding, UnitLook, awaits_boot,
     life::{Phase, Purpose, Sample, ServiceState},
 };
-use std::{path::Path, time::Duration};
+use std::path::Path;
 
 /// The result of a check, with all that it has found.
 #[derive(Debug, Clone)]
@@ -37,21 +37,13 @@ pub struct Judged {
     pub run: CheckRun,
     pub observation: Option<Observation>,
     pub details: CheckDetails,
-    /// Always `None`. The watcher knows how long a service was proven good.
-    pub first_seen: Option<Duration>,
     /// Its service has failed, but counts as starting, because a repair or a restart is expected.
     pub awaits_restart: bool,
 }
 
 impl From<Probed> for Judged {
     fn from((run, observation): Probed) -> Self {
-        Self {
-            run,
-            observation,
-            details: CheckDetails::default(),
-            first_seen: None,
-            awaits_restart: false,
-        }
+        Self { run, observation, details: CheckDetails::default(), awaits_restart: false }
     }
 }
 
@@ -75,9 +67,10 @@ impl Judged {
     /// `subject` is the service, or a site of it.
     pub(super) fn of_health(health: &Health, subject: &str, service: &str) -> Self {
         let run = CheckRun::new(health.verdict(), format!("{subject} {}", health.text()));
-        let observation = matches!(health, Health::Waits(_)).then_some(Observation::Starting);
+        let observation = health.waits().then_some(Observation::Starting);
         let mut judged = Self::new((run, observation), service, health.status());
         judged.details.is_absent = matches!(health, Health::Absent(_));
+        judged.details.is_confirming = matches!(health, Health::Confirming(_));
         judged
     }
 
@@ -381,6 +374,7 @@ async fn of_found_container(
 mod tests {
     use super::*;
     use protocol_watch::life::{End, Exit};
+    use std::time::Duration;
 
     #[test]
     fn person_is_told_of_a_failure_while_a_restart_is_expected() {

@@ -7,6 +7,7 @@ use node_system::{
         service_memory::{tell_watch, wall_clock},
     },
     managers::engines,
+    services::listeners::UnitSockets,
 };
 use protocol::{
     document::{Check, Probe},
@@ -16,10 +17,10 @@ use protocol::{
         service_status::ServiceStatus, time::Timestamp, verdict::Verdict,
     },
 };
-use protocol_watch::{CheckKind, CheckResult, Health, Input};
+use protocol_watch::{CheckKind, CheckResult, Input};
 
 /// `incident` says when the open incident about its failure was opened.
-pub fn record_result(
+pub async fn record_result(
     facts: &Facts,
     check: &Check,
     judged: &mut Judged,
@@ -27,6 +28,15 @@ pub fn record_result(
 ) {
     let CheckDetails { ref service, status, is_starting, is_absent, lacks_container, .. } =
         judged.details;
+    let awaits_port = incident.is_some()
+        && matches!(check.probe, Probe::Unit(_))
+        && judged.run.verdict == Verdict::Pass
+        && facts.services().ask(|it| it.had_ports(service));
+    let has_no_port = awaits_port
+        && lacks_port(facts, service).await.unwrap_or_else(|why| {
+            tracing::info!(service, why, "its ports are unknown");
+            false
+        });
     let keys = incident
         .into_iter()
         .flat_map(|_| engines::keys(service, None).into_iter().chain([service.clone()]));
@@ -40,19 +50,26 @@ pub fn record_result(
         status,
         is_starting,
         is_absent,
+        is_confirming: judged.details.is_confirming,
+        has_no_port,
         lacks_container,
         incident,
     };
     if let Some(held) =
         tell_watch(facts.services(), &Input::Checked { check: check.name.clone(), result })
     {
-        let prefix = if let Health::Waits(_) = held { STARTING } else { "" };
+        let prefix = if held.waits() { STARTING } else { "" };
         *judged = Judged::of_health(
             &held,
             &format!("{prefix}{}", check.name.item().unwrap_or(service)),
             service,
         );
     }
+}
+
+async fn lacks_port(facts: &Facts, unit: &str) -> Result<bool, String> {
+    let Some(state) = facts.active_unit(unit).await? else { return Ok(false) };
+    Ok(UnitSockets::read(facts, &state, false).await?.tcp.is_empty())
 }
 
 /// Adds the crashes after which the manager has restarted the service. Once they recur, it returns their story.

@@ -453,6 +453,7 @@ impl ScheduledCheck {
                 self.details.crashes,
                 self.details.leftover.clone(),
                 self.details.lacks_container,
+                self.details.is_confirming,
             ),
         ))
     }
@@ -486,6 +487,7 @@ impl ScheduledCheck {
         details.is_starting &= verdict == Verdict::Unknown;
         details.has_expired_alert &= verdict == Verdict::Pass;
         details.is_absent &= verdict == Verdict::Pass;
+        details.is_confirming &= verdict != Verdict::Fail;
         self.details = details;
         if was_down
             && verdict != Verdict::Fail

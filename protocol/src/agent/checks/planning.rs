@@ -6,7 +6,10 @@ use crate::{
     document::{Check, Probe},
     ledger::incident::Subject,
     record::Trigger,
-    types::{id::Name, incident_state::IncidentState, outcome::Outcome, time::Now},
+    types::{
+        id::Name, incident_state::IncidentState, outcome::Outcome, service_health::ServiceHealth,
+        time::Now,
+    },
 };
 
 impl Agent {
@@ -99,11 +102,8 @@ impl Agent {
     /// The checks of this host whose service serves.
     pub fn passing_checks(&self) -> Vec<Name> {
         let passing = self.checks.tracked.iter().filter(|(_, tracked)| {
-            !tracked.details.is_absent
-                && tracked
-                    .state
-                    .as_ref()
-                    .is_some_and(|state| state.verdict == crate::types::verdict::Verdict::Pass)
+            let state = tracked.state.as_ref();
+            state.is_some_and(|it| ServiceHealth::is_proven_by(it.verdict, &tracked.details))
         });
         passing.map(|(name, _)| name.clone()).collect()
     }

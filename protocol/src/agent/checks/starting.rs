@@ -39,6 +39,8 @@ impl Agent {
             self.context.has_expired_alert(self.context.info.id, &tracked.check, at)
         });
         let starting = self.summary_of_start(now, name, result, summary, &details);
+        // After a boot, a service has time for its first pass.
+        details.is_confirming &= starting.is_none() || result == Verdict::Unknown;
         if self.checks.excuses(
             name,
             starting.as_ref().map_or(result, |_| Verdict::Unknown),
@@ -120,6 +122,7 @@ impl CheckScheduler {
         tracked.hear(began, mono);
         tracked.bad_in_row = tracked.bad_in_row.saturating_add(1);
         tracked.good_in_row = 0;
+        tracked.details.is_confirming = details.is_confirming;
         let verified = tracked.verified(Verdict::Unknown, began, mono);
         let state = tracked.state.as_ref();
         // A short reload does not change the verdict.

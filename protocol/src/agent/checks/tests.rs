@@ -271,3 +271,19 @@ fn jitter_delays_each_run_but_does_not_shift_the_schedule() {
     }
     assert!(offsets.len() > 20, "{offsets:?}");
 }
+
+#[test]
+fn first_failure_of_a_service_is_reported_while_the_verdict_still_passes() {
+    let mut own = CheckScheduler::default();
+    own.set([check(2, 1)].into_iter(), Duration::ZERO, 0);
+    let mut run = |at, result| {
+        own.start_due(second(at));
+        let details = CheckDetails { is_confirming: result == Verdict::Fail, ..Default::default() };
+        let is_news =
+            own.record_run(&name(), result, ("", details), second(at), Timestamp::default());
+        (is_news, verdict(&own).unwrap(), own.details().values().any(|it| it.is_confirming))
+    };
+    run(1, Verdict::Pass);
+    assert_eq!(run(2, Verdict::Fail), (true, Verdict::Pass, true));
+    assert_eq!(run(3, Verdict::Fail), (true, Verdict::Fail, false));
+}

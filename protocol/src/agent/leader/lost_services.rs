@@ -7,8 +7,8 @@ use crate::{
     trigger::description::shortened,
     types::{
         id::{Name, PeerId},
+        service_health::ServiceHealth,
         silence::Silence,
-        verdict::Verdict,
     },
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -78,8 +78,7 @@ impl AgentContext {
             && !self.ledger.incidents.is_silent(peer)
             && self.closed_for(peer).next().is_none()
             && known.all(|(check, verdict)| {
-                let details = self.view.details(peer, check);
-                verdict == Verdict::Pass && !details.is_absent && !details.is_stopped()
+                ServiceHealth::is_proven_by(verdict, &self.view.details(peer, check))
             })
     }
 }

@@ -22,11 +22,6 @@ const PLANNED_TAKES: Duration = Duration::from_secs(600);
 const REFUSAL_PAUSE_MIN: Duration = Duration::from_secs(120);
 const REFUSAL_PAUSE_MAX: Duration = Duration::from_secs(3_600);
 
-/// A page counts as broken after so many errors in the log, if they go on for [`ERRORS_LAST`].
-const ERRORS_MIN: u32 = 3;
-const ERRORS_LAST: Duration = Duration::from_secs(45);
-const ERRORS_OVER_AFTER: Duration = Duration::from_secs(300);
-
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SiteAnswer {
     Status(u16),
@@ -142,8 +137,8 @@ impl SiteHistory {
             (SiteAnswer::Timeout, None) => SiteFinding::Unclear,
             (SiteAnswer::None, Some(_)) => SiteFinding::Wrong,
             (SiteAnswer::None, None) => SiteFinding::CannotBeAsked,
-            (SiteAnswer::Status(status), Some(normal)) if status == normal => SiteFinding::Serves,
             (SiteAnswer::Status(500..), _) => SiteFinding::Wrong,
+            (SiteAnswer::Status(status), Some(normal)) if status == normal => SiteFinding::Serves,
             // A new login or a rate limit is no outage.
             (SiteAnswer::Status(401 | 429), _) if had_page => SiteFinding::Serves,
             (SiteAnswer::Status(400..), _) if had_page => SiteFinding::Wrong,
@@ -166,32 +161,6 @@ impl SiteHistory {
         self.normal.is_some()
             && wrong_for
                 < if is_planned { PLANNED_TAKES } else { answer.tolerated_for(is_starting) }
-    }
-
-    /// Whether wrong answers since this time may still be part of a deploy.
-    pub fn may_be_restarting(&self, wrong_for: Duration, is_starting: bool) -> bool {
-        self.tolerates(SiteAnswer::None, false, wrong_for, is_starting)
-    }
-}
-
-/// The errors that a site logs for pages that the check doesn't ask for.
-#[derive(Debug, Clone, Default)]
-pub struct PageErrors {
-    first: Duration,
-    last: Duration,
-    count: u32,
-}
-
-impl PageErrors {
-    /// Returns whether pages are broken now.
-    pub fn record(&mut self, new: u32, now: Duration) -> bool {
-        if self.count == 0 || now > self.last + ERRORS_OVER_AFTER {
-            *self = Self { first: now, last: now, count: 0 };
-        }
-        if new > 0 {
-            (self.last, self.count) = (now, self.count.saturating_add(new));
-        }
-        self.count >= ERRORS_MIN && self.last >= self.first + ERRORS_LAST
     }
 }
 
@@ -242,15 +211,6 @@ mod tests {
     }
 
     #[test]
-    fn deploy_gets_more_time_while_a_service_starts_but_not_forever() {
-        let history = SiteHistory { normal: Some(200), ..SiteHistory::default() };
-        let waits =
-            |seconds, starts| history.may_be_restarting(Duration::from_secs(seconds), starts);
-        assert!(waits(20, false) && waits(100, true));
-        assert!(!waits(40, false) && !waits(130, true));
-    }
-
-    #[test]
     fn planned_work_gets_a_bounded_time() {
         let history = SiteHistory { normal: Some(200), ..SiteHistory::default() };
         let time = |answer, is_announced, starts| {
@@ -266,17 +226,5 @@ mod tests {
             [time(SiteAnswer::Timeout, false, true), time(Status(500), true, true)],
             [Some(120), Some(20)]
         );
-    }
-
-    #[test]
-    fn burst_of_errors_is_no_broken_page_but_a_steady_stream_is() {
-        let is_broken = |runs: &[(u32, u64)]| {
-            let mut errors = PageErrors::default();
-            runs.iter().fold(false, |_, (new, at)| errors.record(*new, Duration::from_secs(*at)))
-        };
-        assert!(!is_broken(&[(0, 0), (500, 100), (9, 105), (0, 200)]));
-        assert!(!is_broken(&[(2, 0), (2, 400)]));
-        assert!(is_broken(&[(1, 0), (1, 25), (1, 50), (0, 300)]));
-        assert!(!is_broken(&[(1, 0), (1, 25), (1, 50), (0, 400)]));
     }
 }

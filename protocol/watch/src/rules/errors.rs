@@ -47,16 +47,21 @@ pub(crate) fn follow(
             .for_each(|it| usual.learn(it.kind, USUAL_AFTER));
         usual.is_learned = recent.watched_since.is_some_and(|at| now >= at + LEARNS_FOR);
     }
-    let follows_load =
-        |at: Duration| at < loaded.max(recent.repaired_at.unwrap_or_default()) + RARE_GAP;
+    let changed = loaded.max(recent.repaired_at.unwrap_or_default());
+    let follows_load = |at: Duration| at < changed + RARE_GAP;
     let is_public = sample.listeners.iter().any(|it| !it.ip().to_canonical().is_loopback());
     let lowest = if is_public { Severity::System } else { Severity::Fatal };
 
     deviations.0.retain(|one| {
         let Signal::Error(kind) = one.signal else { return true };
         if one.is_confirmed {
-            return new.iter().any(|it| it.kind == kind)
-                || !one.has_ceased(recent.cure_of(one, loaded), now);
+            let cure = recent.cure_of(one, loaded);
+            let goes_on = new.iter().any(|it| it.kind == kind) || !one.has_ceased(cure, now);
+            // A queue that waits for its next try is quiet too.
+            if !goes_on && cure.is_none() && recent.logged_work_at <= Some(one.last) {
+                recent.lapse = Some(("has logged neither the error nor any work".to_owned(), now));
+            }
+            return goes_on;
         }
         // An error of each start must not add up over several starts.
         let is_on_trial = one.first >= loaded && follows_load(one.first);

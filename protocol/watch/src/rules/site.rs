@@ -122,7 +122,7 @@ pub(crate) fn follow(
     let Some((_, visit)) = site.recent.visit.clone() else {
         return Health::Waits("was not asked yet".to_owned());
     };
-    if let (true, SiteAnswer::Status(status)) =
+    if let (true, SiteAnswer::Status(status @ ..500)) =
         (std::mem::take(&mut site.recent.is_accepted), visit.answer)
     {
         site.good.site.normal = Some(status);
@@ -173,7 +173,7 @@ pub(crate) fn follow(
             || around.visitors_hang_at >= Some(one.first + SAMPLE_EVERY);
         let is_short_stop = history.normal.is_some() && around.is_short_stop(one.first);
         one.confirm_if(has_witness && !is_tolerated && !is_short_stop);
-        return Health::Waits(text);
+        return Health::Confirming(text);
     }
     if sample.visit.is_some() {
         site.good.answered_at = now.wall;
@@ -212,7 +212,7 @@ pub(crate) fn follow(
         .refusal(now.mono, Duration::ZERO, Duration::ZERO)
         .filter(|_| sample.visit.is_none());
     match (sample.reach.as_ref().and_then(|it| follow_reach(site, it, now)), refusal) {
-        (Some(problem), _) => Health::Waits(problem),
+        (Some(problem), _) => Health::Confirming(problem),
         (None, Some((_, pause))) => Health::Works(format!(
             "{}; because of that, it is asked only every {}",
             visit.text,

@@ -93,7 +93,8 @@ impl Recording {
                     |it| CheckResult {
                         verdict: it.verdict(),
                         status: it.status(),
-                        is_starting: matches!(it, Health::Waits(_)),
+                        is_starting: it.waits(),
+                        is_confirming: matches!(it, Health::Confirming(_)),
                         is_absent: matches!(it, Health::Absent(_)),
                         ..result.clone()
                     },

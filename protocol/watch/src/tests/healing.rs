@@ -177,6 +177,8 @@ fn backend_that_was_seen_starting_has_not_failed() {
 fn backend_that_is_down_stays_open_to_a_start_when_its_own_check_fails() {
     let mut host = serving();
     let result = CheckResult {
+        is_confirming: false,
+        has_no_port: false,
         kind: CheckKind::State,
         service: "app".to_owned(),
         verdict: Verdict::Fail,

@@ -15,6 +15,7 @@ pub(super) struct Host {
     pub(super) watch: Watch,
     pub(super) now: Now,
     pub(super) sample: WorkSample,
+    pub(super) has_no_port: bool,
     /// The opening of the incident that each check has.
     pub(super) incident: Option<Timestamp>,
     /// The time that a request to a site takes.
@@ -34,7 +35,15 @@ impl Host {
         };
         let sample = WorkSample { has_served: true, ..WorkSample::default() };
         let (latency, stored) = (Duration::ZERO, "{}".to_owned());
-        Self { watch: Watch::default(), now, sample, incident: None, latency, stored }
+        Self {
+            watch: Watch::default(),
+            now,
+            sample,
+            has_no_port: false,
+            incident: None,
+            latency,
+            stored,
+        }
     }
 
     pub(super) fn tell(&mut self, input: &Input) -> Option<Health> {
@@ -122,6 +131,8 @@ impl Host {
             is_starting: status == ServiceStatus::Starting,
             is_absent: false,
             lacks_container: false,
+            is_confirming: false,
+            has_no_port: self.has_no_port,
             started: Some(self.sample.run.started),
             incident: self.incident,
         };

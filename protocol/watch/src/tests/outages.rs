@@ -180,3 +180,51 @@ fn short_run_after_a_start_is_no_cure() {
         assert_eq!(earlier.map(|it| it.count), count);
     }
 }
+
+#[test]
+fn outage_belongs_to_each_service_that_has_caused_or_suffered_it() {
+    let mut host = Host::new();
+    host.incident = Some(host.now.wall);
+    let blame = |host: &mut Host, service: Option<&str>| {
+        let cause = Cause { service: service.map(str::to_owned), ..Cause::default() };
+        host.tell(&Input::Explained { check: name(SHOP.0), cause });
+    };
+    // A bad edit of nginx only fails the site. The last search comes after its undo.
+    host.check(SHOP, AnswersWrongly);
+    blame(&mut host, Some("nginx"));
+    blame(&mut host, None);
+    host.pass(60);
+    host.check(SHOP, Serving);
+    host.pass(600);
+    // The crash of the application is no fault of nginx.
+    let began = host.now.wall;
+    fail(&mut host, APP, &[]);
+    host.pass(5);
+    fail(&mut host, SHOP, &["app"]);
+    host.restart(false);
+    let of = |service| host.watch.outages_of(service, host.now.wall);
+    assert_eq!(["shop", "nginx", "app", "wiki"].map(|it| of(it).len()), [2, 1, 1, 0]);
+    let checks = [name(APP.0), name(SHOP.0)].into();
+    assert_eq!(of("shop")[0], KnownOutage { began, ended: None, checks });
+    assert_eq!(of("nginx"), of("shop")[1..]);
+}
+
+#[test]
+fn unit_that_had_a_port_only_works_again_when_it_listens() {
+    const UNIT: Check = ("units:app", CheckKind::State, "app");
+    for (ports, is_held) in [(&[8000][..], true), (&[], false)] {
+        let mut host = Host::new();
+        for _ in 0..5 {
+            let open = ports.iter().copied().collect();
+            host.judge(Sample::Ports(PortSample { open, ..PortSample::default() }));
+        }
+        host.check(UNIT, Crashed);
+        (host.incident, host.has_no_port) = (Some(host.now.wall), true);
+        host.load();
+        assert_eq!(host.check(UNIT, Serving).is_some_and(|it| it.waits()), is_held);
+        host.pass(60);
+        assert_eq!(host.check(UNIT, Serving).is_some_and(|it| it.effect().is_some()), is_held);
+        host.has_no_port = false;
+        assert_eq!(host.check(UNIT, Serving), None);
+    }
+}

@@ -317,3 +317,15 @@ fn suspended_process_is_left_to_a_watchdog_until_that_was_due() {
         assert_eq!(first.map(|it| (it + 1) * 10), Some(expected), "{watchdog:?}");
     }
 }
+
+#[test]
+fn error_that_only_falls_silent_is_no_proof_of_work() {
+    for (lines, works) in [("", false), ("mail sent", true)] {
+        let mut host = Host::new();
+        host.repeat("", 10, 60);
+        host.load();
+        assert!(host.repeat(DENIED, 10, 200).last().is_some_and(fails));
+        let end = host.repeat(lines, 10, 600).into_iter().find(|it| !fails(it)).unwrap();
+        assert_eq!(matches!(end, Health::Works(_)), works, "{end:?}");
+    }
+}

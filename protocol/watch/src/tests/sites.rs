@@ -178,3 +178,42 @@ fn page_that_now_calls_itself_an_error_fails_but_a_new_title_does_not() {
         assert_eq!(all.iter().any(fails), is_down, "{after}");
     }
 }
+
+#[test]
+fn failure_is_shown_before_it_is_confirmed() {
+    let mut host = Host::new();
+    let mut ask = |status| run(&mut host, SHOP, SiteAnswer::Status(status), Duration::ZERO).1;
+    assert!(matches!(
+        [200, 502, 200].map(&mut ask),
+        [Health::Works(_), Health::Confirming(_), Health::Works(_)]
+    ));
+    assert!(fails(&[502; 5].map(ask)[4]));
+}
+
+#[test]
+fn closing_an_incident_accepts_a_missing_page_but_no_error_of_the_server() {
+    let (none, status) = (SiteAnswer::None, SiteAnswer::Status);
+    for (answer, is_accepted) in
+        [(status(404), true), (status(502), false), (none, false), (SiteAnswer::Timeout, false)]
+    {
+        let mut host = Host::new();
+        run(&mut host, SHOP, status(200), Duration::ZERO);
+        let ask =
+            |host: &mut Host| [(); 12].map(|()| fails(&run(host, SHOP, answer, Duration::ZERO).1));
+        assert!(ask(&mut host)[11]);
+        host.tell(&Input::Accepted { key: SHOP.to_owned() });
+        host.restart(false);
+        assert_eq!(ask(&mut host), [!is_accepted; 12], "{answer:?}");
+    }
+}
+
+#[test]
+fn error_that_an_earlier_release_has_accepted_is_an_outage() {
+    let mut host = Host::new();
+    let stored =
+        serde_json::json!({ "services": { SHOP: { "good": { "site": { "normal": 502 } } } } });
+    host.watch = serde_json::from_value(stored).unwrap();
+    assert!(fails(
+        &[(); 5].map(|()| run(&mut host, SHOP, SiteAnswer::Status(502), Duration::ZERO).1)[4]
+    ));
+}

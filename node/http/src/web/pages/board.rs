@@ -3,7 +3,7 @@
 use super::{
     checks, forms,
     history_charts::{Window, with_unit},
-    service::link_to,
+    service::{link_to, mark_of},
     view::{ROWS_MAX, View},
     widgets::{Mark, counted, percent},
 };
@@ -152,18 +152,16 @@ fn merged<'a>(slots: impl IntoIterator<Item = &'a Slot<Times>>) -> Vec<Slot<Time
 
 fn availability(service: &ServiceRow, histories: &[&Excerpt]) -> String {
     let mut day: Times = histories.iter().map(|one| one.day).sum();
-    // A stopped service only warns, but it is not available. A plain check warns if it is slow.
-    if !service.hosts.iter().any(|one| service.name == one.check.as_str()) {
-        day = Times { warn_ms: 0, fail_ms: day.fail_ms.saturating_add(day.warn_ms), ..day };
-    }
     // The history may not have the current outage yet.
     day.fail_ms = day.fail_ms.max(u64::from(service.is_down()));
     let (share, known, all) = (checks::percent(day), histories.len(), service.host_count());
-    match service.states.get("unknown") {
+    let silent: usize =
+        ["unknown", "unreachable"].iter().filter_map(|it| service.states.get(*it)).sum();
+    match silent {
         _ if known >= all => share,
         // A figure of the other hosts would hide the outage.
-        Some(count) => format!("no data from {count} of {all} hosts"),
-        None => format!("{share} on {known} of {all} hosts"),
+        1.. => format!("no data from {silent} of {all} hosts"),
+        0 => format!("{share} on {known} of {all} hosts"),
     }
 }
 
@@ -175,7 +173,7 @@ fn missing_outages(view: &View<'_>, service: &ServiceRow, window: Window) -> Vec
         for (from, until) in outages(view.ledger, peer, view.at) {
             history.add_verdict(Verdict::Fail, from, until);
         }
-        Some(history.excerpt(window.period, view.at, &[]).verdicts)
+        Some(history.excerpt(window.period, view.at, &[], false).verdicts)
     });
     of_hosts.flatten().collect()
 }
@@ -209,7 +207,7 @@ fn row(
     let serving = service.states.get("serving").filter(|count| **count < service.host_count());
     html! { tr {
         th scope="row" {
-            (checks::mark(service.verdict()))
+            (mark_of(service.hosts.first().map(|it| it.health).unwrap_or_default()))
             a href=(link_to(&service.name, "")) title=(service.name) { (name) }
             span.sum.plain { (service.summary()) @if let Some(count) = serving { "; serving on " (count) } }
         }

@@ -15,7 +15,9 @@ use crate::{
     },
 };
 use maud::{Markup, html};
-use node_api::views::check_history::{hosts_running, is_recorded, repairs, totals, verdict_of};
+use node_api::views::check_history::{
+    ailing_checks, hosts_running, is_recorded, is_reported, repairs, totals, verdict_of,
+};
 use protocol::{
     document::Check,
     history::{Excerpt, Period, Times},
@@ -24,7 +26,6 @@ use protocol::{
         verdict::Verdict,
     },
 };
-use std::collections::{BTreeMap, BTreeSet};
 
 /// For one host. The command line shows all.
 const CHARTS_MAX: usize = 8;
@@ -45,9 +46,7 @@ pub(super) fn percent(times: Times) -> String {
 
 /// A check with `each` is only in use where it has found something.
 pub(super) fn is_used_on(view: &View<'_>, check: &Check, peer: PeerId) -> bool {
-    !check.is_unbound()
-        || !is_recorded(check)
-        || verdict_of(view.agent, peer, &check.name).is_some()
+    !check.is_unbound() || !is_recorded(check) || is_reported(view.agent, peer, &check.name)
 }
 
 pub(super) fn is_used(view: &View<'_>, check: &Check) -> bool {
@@ -61,20 +60,7 @@ pub(super) fn is_used(view: &View<'_>, check: &Check) -> bool {
 }
 
 pub(super) fn list(view: &View<'_>) -> Markup {
-    let mut ailing: BTreeMap<Name, BTreeSet<PeerId>> = BTreeMap::new();
-    for (peer, report, checks) in view
-        .agent
-        .view()
-        .failing_peers()
-        .filter(|(peer, ..)| view.ledger.roster().is_running(*peer))
-    {
-        let checks = checks
-            .iter()
-            .filter(|name| report.checks.get(*name).is_some_and(|it| it.verdict != Verdict::Pass));
-        for name in checks {
-            ailing.entry(name.base()).or_default().insert(peer);
-        }
-    }
+    let ailing = ailing_checks(view.agent);
     let mut all: Vec<&Check> = view.ledger.documents().checks().collect();
     let unused = view.hide_unused(&mut all, |check| is_used(view, check));
     let head = view.live(html! { h1 id="head" { (counted(all.len(), "check")) } });
@@ -86,9 +72,9 @@ pub(super) fn list(view: &View<'_>) -> Markup {
             table {
                 thead { tr { th { "Check" } th.num { "Hosts" } th.num { "Not passing" } } }
                 tbody { @for check in checks { tr {
-                    @let bad = ailing.get(&check.name).map_or(0, BTreeSet::len);
+                    @let (worst, bad) = ailing.get(&check.name).copied().unwrap_or((Verdict::Pass, 0));
                     th scope="row" {
-                        (if bad > 0 { Mark::Down } else if is_used(view, check) { Mark::Healthy } else { Mark::Off }) a href={ "/checks/" (check.name) } { (check.name) }
+                        (mark((bad > 0 || is_used(view, check)).then_some(worst))) a href={ "/checks/" (check.name) } { (check.name) }
                         span.sum.plain { (check.probe.kind()) @if is_recorded(check) { ", every " (duration(check.every)) } }
                     }
                     td.num { (if check.is_unbound() { hosts_running(view.agent, check).len() } else { view.ledger.roster().selected(&check.selector).count() }) }
@@ -152,7 +138,7 @@ pub(super) fn page(view: &View<'_>, name: &str) -> Result<Markup, ApiError> {
 fn head(view: &View<'_>, check: &Check, shown: &ShownHosts) -> Markup {
     let verdicts = hosts_running(view.agent, check)
         .into_iter()
-        .map(|(peer, _)| view.current_verdict(peer, verdict_of(view.agent, peer, &check.name)));
+        .map(|(peer, _)| verdict_of(view.agent, peer, &check.name));
     let verdicts: Vec<_> = verdicts.collect();
     let count = |verdict| verdicts.iter().filter(|own| **own == Some(verdict)).count();
     let answered: Vec<&[Excerpt]> =
@@ -190,7 +176,7 @@ fn strips(view: &View<'_>, check: &Check, shown: &ShownHosts, window: Window) ->
         div id="strips" {
             ol.strips { @for peer in &shown.rows { li {
                 @let (host, history) = (view.ledger.roster().name(*peer), view.history(*peer));
-                @let verdict = view.current_verdict(*peer, verdict_of(view.agent, *peer, &check.name));
+                @let verdict = verdict_of(view.agent, *peer, &check.name);
                 span { (mark(verdict)) a href=(view.query.link_with(&[("host", &host)])) { (host) } " " span.soft { (verdict.map_or("no verdict", Verdict::as_str)) } }
                 span.num { (percent(history.iter().copied().flatten().flat_map(|one| &one.verdicts).map(|slot| slot.value).sum())) }
                 @if let Some(state) = view.agent.view().check(*peer, &check.name).filter(|it| it.verdict != Verdict::Pass) {

@@ -226,7 +226,7 @@ mod tests {
             history.add_value(&datum, Some((0.0, 20.0)), minute(number));
             history.add_verdict(verdict, minute(number), minute(number + 1));
         }
-        let excerpt = history.excerpt(Period::Hour, minute(60), &[]);
+        let excerpt = history.excerpt(Period::Hour, minute(60), &[], false);
         let window = Window::fitting(Period::Hour, minute(60), [&excerpt]);
         let chart = window.chart("<b>", &excerpt.metrics[0], &[]).0;
         for part in [

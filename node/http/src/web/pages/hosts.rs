@@ -13,7 +13,11 @@ use node_api::views::{Health, PeerRow, PeerState, check_history::is_recorded, fi
 use protocol::{
     history::Period,
     ledger::incident::Incident,
-    types::{id::PeerId, verdict::Verdict},
+    types::{
+        health_report::CheckState,
+        id::{Name, PeerId},
+        verdict::Verdict,
+    },
 };
 use std::collections::BTreeMap;
 
@@ -174,9 +178,12 @@ fn checks(view: &View<'_>, peer: PeerId) -> Markup {
     let recent = of_last_day(view).remove(&peer).unwrap_or_default();
     let checks = view.agent.view().report(peer).into_iter().flat_map(|report| &report.checks);
     let mut checks: Vec<_> = checks.collect();
+    let passes = |name: &Name, state: &CheckState| {
+        state.verdict == Verdict::Pass && !view.agent.view().details(peer, name).is_confirming
+    };
     checks
-        .sort_by_key(|(_, state)| (state.verdict == Verdict::Pass, state.verdict != Verdict::Fail));
-    let passing = checks.iter().filter(|(_, state)| state.verdict == Verdict::Pass).count();
+        .sort_by_cached_key(|(name, state)| (passes(name, state), state.verdict != Verdict::Fail));
+    let passing = checks.iter().filter(|(name, state)| passes(name, state)).count();
     let shown = unfolded(checks.len(), passing);
     let is_up = view.is_up(peer) || view.ledger.roster().is_agentless(peer);
     let (window, history) = (view.window(), view.history(peer).unwrap_or_default());
@@ -194,11 +201,13 @@ fn checks(view: &View<'_>, peer: PeerId) -> Markup {
                 tbody { @for (name, state) in checks.iter().copied().skip(skipped).take(count) { tr {
                     th scope="row" {
                         @let subject = view.subject(peer, name);
-                        (checks::mark(is_up.then_some(state.verdict)))
+                        (checks::mark(view.agent.context().shown_verdict(peer, name).filter(|_| is_up)))
                         a href={ "/checks/" (name.base()) "?host=" (host) } { (subject) }
                         em {
                             (state.verdict.as_str())
-                            @if let Some(status) = view.agent.view().details(peer, name).status { ", " (status.as_str().replace('-', " ")) }
+                            @let details = view.agent.view().details(peer, name);
+                            @if details.is_confirming { ", confirming a failure" }
+                            @else if let Some(status) = details.status { ", " (status.as_str().replace('-', " ")) }
                             @if subject.split(' ').next() != Some(name.base().as_str()) { " (" (name.base()) ")" }
                         }
                         span.sum { (state.summary) }

@@ -95,6 +95,9 @@ pub(super) fn calm_state(view: &View<'_>) -> (Mark, String) {
             || (host.state == PeerState::Up && host.health == Health::Failing)
     };
     match view.status.hosts.iter().filter(is_broken).count() {
+        0 if view.agent.view().confirming().any(|(peer, _)| view.is_up(peer)) => {
+            (Mark::Unreported, "Confirming a failure".to_owned())
+        }
         0 if has_stopped_service(view) => (Mark::Unreported, "A service is stopped".to_owned()),
         0 if !view.agent.context().weaknesses(view.at).is_empty() => {
             (Mark::Unreported, "All hosts work, with less protection".to_owned())
@@ -123,6 +126,8 @@ fn unreported(view: &View<'_>) -> Vec<Markup> {
         .filter(|(peer, ..)| view.ledger.roster().is_running(*peer));
     let checks =
         failing.flat_map(|(peer, _, checks)| checks.iter().map(move |check| (peer, check)));
+    let confirming = view.agent.view().confirming().filter(|(peer, _)| view.is_up(*peer));
+    let checks = BTreeSet::from_iter(checks.chain(confirming)).into_iter();
     let rows = checks.filter(|one| !covered.contains(one)).filter_map(|(peer, check)| {
         let (state, host) =
             (view.agent.view().check(peer, check)?, view.ledger.roster().name(peer));
@@ -135,9 +140,9 @@ fn unreported(view: &View<'_>) -> Vec<Markup> {
         {
             return None;
         }
-        let why = sentence(&why.text);
+        let (why, is_confirming) = (sentence(&why.text), view.agent.view().details(peer, check).is_confirming);
         let texts = [
-            html! { (view.subject(peer, check)) ": " (state.verdict.as_str()) },
+            html! { (view.subject(peer, check)) ": " (if is_confirming { "confirming" } else { state.verdict.as_str() }) },
             view.age(state.since),
             why,
         ];

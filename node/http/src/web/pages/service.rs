@@ -14,7 +14,7 @@ use node_api::views::{
     service::{LinkedService, ServiceAnswers, ServiceView},
     service_names::short_name,
 };
-use protocol::ledger::incident::Incident;
+use protocol::{ledger::incident::Incident, types::service_health::ServiceHealth};
 
 const INCIDENTS_MAX: usize = 10;
 
@@ -25,13 +25,10 @@ pub(super) fn link_to(service: &str, host: &str) -> String {
     format!("/services?{query}")
 }
 
-fn mark_of(state: Option<&str>) -> Mark {
-    match state {
-        Some("serving") => Mark::Healthy,
-        Some("starting" | "busy" | "stopped") => Mark::Unreported,
-        Some("unknown") | None => Mark::Off,
-        Some(_) => Mark::Down,
-    }
+/// Gray says that nothing is known.
+pub(super) fn mark_of(health: ServiceHealth) -> Mark {
+    let is_known = !matches!(health, ServiceHealth::Unknown | ServiceHealth::Unproven);
+    mark(is_known.then_some(health.verdict()))
 }
 
 pub(super) fn page(view: &View<'_>) -> Result<Markup, ApiError> {
@@ -41,8 +38,9 @@ pub(super) fn page(view: &View<'_>) -> Result<Markup, ApiError> {
     let answers = view.from_hosts.service.as_ref().filter(|(peer, _)| *peer == chosen.peer);
     let answers = answers.map_or(&waiting, |(_, answers)| answers);
     let service = ServiceView::of(view.agent, &chosen, answers, (view.period(), view.at));
+    let incidents = chosen.incidents(view.agent, &answers.description, view.at);
     let (past, open): (Vec<&Incident>, Vec<_>) =
-        chosen.incidents(view.agent, view.at).into_iter().partition(|it| it.state.is_over());
+        incidents.into_iter().partition(|it| it.state.is_over());
     let history = html! {
         div id="history" {
             @if !past.is_empty() { h2 { "Latest outages" } (past_list(view, past.into_iter().take(INCIDENTS_MAX))) }
@@ -73,14 +71,14 @@ fn head(service: &ServiceView, incidents: &Markup) -> Markup {
     html! {
         header id="head" {
             p.crumb { a href="/services" { "Services" } @if !row.project.is_empty() { " · project " (row.project) } }
-            h1 { (mark_of(Some(&service.state))) (service.headline()) }
+            h1 { (mark_of(service.health)) (service.headline()) }
             @if service.effect.is_none() { @for finding in &service.findings { p.out { (finding) } } }
             (incidents)
             @if row.host_count() > 1 {
                 nav.chips aria-label="Hosts" {
                     @for one in &row.hosts {
                         a href=(link_to(&row.name, &one.host)) aria-current=[(one.host == service.host).then_some("true")] {
-                            (mark_of(Some(&one.state))) (one.host) span.sr { " " (one.state) }
+                            (mark_of(one.health)) (one.host) span.sr { " " (one.state) }
                         }
                     }
                     @if row.host_count() > row.hosts.len() { span.soft { "and " (row.host_count() - row.hosts.len()) " more" } }
@@ -96,9 +94,9 @@ fn picture(service: &ServiceView) -> Markup {
     let tier = |title: &str, all: &[LinkedService]| {
         html! { @if !all.is_empty() { li.chips {
             span.sr { (title) }
-            @for LinkedService { name, state } in all {
+            @for LinkedService { name, state, health } in all {
                 @if let Some(word) = state {
-                    a href=(link_to(name, &service.host)) { (mark_of(Some(word))) (short_name(name)) span.sr { " " (word) } }
+                    a href=(link_to(name, &service.host)) { (mark_of(*health)) (short_name(name)) span.sr { " " (word) } }
                 } @else { span { (mark(None)) (short_name(name)) } }
             }
         } } }
@@ -106,7 +104,7 @@ fn picture(service: &ServiceView) -> Markup {
     html! {
         ol.flow {
             (tier("Sites:", &service.sites)) (tier("Used by:", &service.used_by))
-            li.chips { b { (mark_of(Some(&service.state))) (short_name(&service.row.name)) } }
+            li.chips { b { (mark_of(service.health)) (short_name(&service.row.name)) } }
             (tier("Depends on:", &service.uses))
         }
     }

@@ -8,8 +8,14 @@ use super::{
 };
 use crate::web::from_hosts::FromHosts;
 use axum::http::Uri;
-use node_api::views::test_fixtures::{Sample, at};
-use protocol::types::{id::Name, verdict::Verdict};
+use node_api::views::{
+    services::ServiceRow,
+    test_fixtures::{Sample, at},
+};
+use protocol::types::{
+    id::Name, report::CheckDetails, service_health::ServiceHealth, service_status::ServiceStatus,
+    verdict::Verdict,
+};
 use std::time::Duration;
 
 fn page(sample: &Sample, path: &str) -> String {
@@ -93,4 +99,64 @@ fn results_of_a_silent_host_are_not_green() {
     sample.hear(2, false);
     assert!(!page(&sample, "/hosts/web-1").contains(green));
     shows(&sample, "/checks/web-alive", "<dd>unknown</dd>");
+}
+
+#[test]
+fn each_view_shows_the_same_health() {
+    use ServiceStatus::{Busy, Crashed, Serving, Starting, Stopped};
+    use Verdict::{Fail, Pass, Unknown, Warn};
+    let of = |status, is_confirming| CheckDetails {
+        status: Some(status),
+        service: "shop".to_owned(),
+        is_starting: status == Starting,
+        is_confirming,
+        ..CheckDetails::default()
+    };
+    // The report, whether its host is heard, and then the state, its mark, and how its time counts.
+    for (verdict, details, is_heard, state, mark, counted) in [
+        (Pass, of(Serving, false), true, "serving", "well", Pass),
+        (Pass, of(Serving, true), true, "confirming", "lone", Fail),
+        (Unknown, of(Starting, true), true, "confirming", "lone", Fail),
+        (Unknown, of(Starting, false), true, "starting", "lone", Unknown),
+        (Warn, of(Stopped, false), true, "stopped", "lone", Fail),
+        (Fail, of(Busy, false), true, "busy", "gone", Fail),
+        (Fail, of(Crashed, false), true, "crashed", "gone", Fail),
+        (Pass, of(Serving, false), false, "unreachable", "gone", Pass),
+    ] {
+        let mut sample = if is_heard { Sample::quiet() } else { Sample::with_silence() };
+        assert_eq!(ServiceHealth::in_history(verdict, &details), counted, "{state}");
+        sample.report_details(3, verdict, 20, details);
+        sample.hear(3, is_heard);
+        let rows = ServiceRow::all(&sample.agent);
+        assert_eq!(rows[0].summary(), format!("{state} on web-2"));
+        for (path, link) in [
+            ("/", "<a href=\"/services?name=shop"),
+            ("/services", "<a href=\"/services?name=shop"),
+            ("/services?name=shop", "shop "),
+            ("/checks", "<a href=\"/checks/web-alive"),
+            ("/checks/web-alive", "<a href=\"?host=web-2"),
+        ] {
+            shows(&sample, path, &format!("{mark}\"></i>{link}"));
+        }
+        let is_calm = page(&sample, "/").contains("good\"></i>No action needed");
+        assert!(!is_calm || ["serving", "starting"].contains(&state), "{state}");
+        assert!(!page(&sample, "/").contains("cannot be run") || state == "starting");
+    }
+}
+
+#[test]
+fn service_of_a_host_that_is_only_unheard_is_unknown() {
+    let mut sample = Sample::quiet();
+    let (status, service) = (Some(ServiceStatus::Serving), "shop".to_owned());
+    sample.report_details(
+        2,
+        Verdict::Pass,
+        20,
+        CheckDetails { status, service, ..Default::default() },
+    );
+    sample.hear(2, false);
+    assert_eq!(ServiceRow::all(&sample.agent)[0].summary(), "unknown on web-1");
+    shows(&sample, "/checks", "lone\"></i><a href=\"/checks/web-alive");
+    sample.stop("web-1");
+    shows(&sample, "/checks", "lone\"></i><a href=\"/checks/web-alive");
 }

@@ -16,7 +16,6 @@ use protocol::{
     types::{
         id::{Name, PeerId},
         time::{Now, Timestamp},
-        verdict::Verdict,
     },
 };
 use std::cell::RefCell;
@@ -76,15 +75,6 @@ impl<'a> View<'a> {
     pub(super) fn history(&self, peer: PeerId) -> Result<&'a [Excerpt], &'a str> {
         let answer = self.from_hosts.histories.get(&peer).ok_or("asking the host…")?;
         answer.as_deref().map_err(|failure| failure.message.as_str())
-    }
-
-    /// The last report of a host that is down says nothing about now.
-    pub(super) fn current_verdict(
-        &self,
-        peer: PeerId,
-        reported: Option<Verdict>,
-    ) -> Option<Verdict> {
-        reported.filter(|_| self.is_up(peer))
     }
 
     pub(super) fn is_up(&self, peer: PeerId) -> bool {
