@@ -45,7 +45,9 @@ fn job(job: &JobView) -> String {
     let mut text = table::lines(facts) + "\n" + &table::of(signals, "it has not checked in yet");
     let (latest, failed) = (job.body.as_str(), job.failed_with.as_str());
     let failed = if failed == latest { "" } else { failed };
-    for (output, body) in [("it said:", latest), ("when it failed last, it said:", failed)] {
+    let is_older = job.row.state == "failed" && job.failed_with.is_empty();
+    let title = if is_older { "before it failed, it said:" } else { "it said:" };
+    for (output, body) in [(title, latest), ("when it failed last, it said:", failed)] {
         if !body.is_empty() {
             text.push_str(&format!("\n{output}\n{}", table::indented(body, "  ")));
         }

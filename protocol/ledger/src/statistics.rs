@@ -6,8 +6,10 @@
 use crate::{
     Ledger,
     incident::{Attempt, Fact, Incident, Subject},
+    standing_approvals::rules::STANDING_APPROVER,
 };
 use protocol_documents::Action;
+use protocol_records::Trigger;
 use protocol_types::{
     incident_state::IncidentState,
     outcome::{Outcome, Part},
@@ -55,6 +57,11 @@ impl Tally {
         self.took.checked_div(self.ended)
     }
 
+    pub fn count_incident(&mut self, incident: &Incident) {
+        let span = (incident.opened_at, incident.closed_at);
+        self.add(span, incident.was_repaired(), incident.has_notified());
+    }
+
     fn add(
         &mut self,
         (began, ended): (Timestamp, Option<Timestamp>),
@@ -87,6 +94,25 @@ impl Incident {
             && !self.ended_half_way()
             && self.handed_over_at().is_none()
             && !asked_for_more
+            && !self.has_booted_since_step()
+    }
+
+    pub fn has_booted_since_step(&self) -> bool {
+        let lines = self.timeline.iter().rev().map(|line| &line.fact);
+        lines.take_while(|it| !matches!(it, Fact::Assigned(_))).any(|it| *it == Fact::Booted)
+    }
+
+    /// Whether it was repaired, and no person had to start or approve that.
+    pub fn was_repaired_automatically(&self) -> bool {
+        let is_approval = |fact: &Fact| matches!(fact, Fact::Approved(_, by) | Fact::ApprovedInBrowser(by) if by != STANDING_APPROVER);
+        self.was_repaired()
+            && !self.is_run_by_hand()
+            && !self.timeline.iter().any(|line| is_approval(&line.fact))
+    }
+
+    /// An operator has started its runbook, so it is no outage.
+    pub const fn is_run_by_hand(&self) -> bool {
+        matches!(self.trigger, Trigger::Operator { .. })
     }
 
     /// When a person first had to take over.
@@ -127,8 +153,7 @@ impl Ledger {
         for incident in self.recent_incidents(at, days) {
             let notified = incident.has_notified();
             for name in groups_of(self, incident, by) {
-                let span = (incident.opened_at, incident.closed_at);
-                groups.entry(name).or_default().add(span, incident.was_repaired(), notified);
+                groups.entry(name).or_default().count_incident(incident);
             }
             let Some(plan) = &incident.plan else { continue };
             let ran =

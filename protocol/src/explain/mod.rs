@@ -69,7 +69,7 @@ pub const fn fact_name(fact: &Fact) -> &'static str {
         Fact::Merged => "merged",
         Fact::Replaced(_) => "replaced",
         Fact::Restarted => "restarted",
-        Fact::Rebooted(_) => "rebooted",
+        Fact::Rebooted(_) | Fact::Booted => "rebooted",
         Fact::NotRebooted(_) => "not-rebooted",
         Fact::Claimed(_) => "claimed",
         Fact::Withdrawn(..) => "withdrawn",
@@ -163,6 +163,7 @@ Fact::Merged if incident.state == IncidentState::Closed => {
         Fact::Restarted if incident.returns_to_undo(line) => "a change was found that can be undone".to_owned(),
         Fact::Restarted if incident.ladder().is_none() => "the start is tried again".to_owned(),
         Fact::Restarted => "the ladder is started again from its first step".to_owned(),
+        Fact::Booted => "its host has booted, which no step has asked for".to_owned(),
         Fact::Rebooted(number) | Fact::NotRebooted(number) => reboot(ledger, incident, *number),
         Fact::Claimed(number) => {
             let worker = attempt(incident, *number).map(|a| ledger.roster().name(a.worker));

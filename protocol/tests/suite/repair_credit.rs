@@ -7,7 +7,7 @@ use crate::common::{
 };
 use protocol::{
     ledger::{incident::Fact, track_record::TrackRecord},
-    record::{Record, operator_command::Action},
+    record::{Entry, Record, operator_command::Action},
     types::verdict::Verdict,
 };
 
@@ -102,5 +102,29 @@ fn auto_is_only_advised_for_a_step_that_helps_for_good_and_does_no_harm() {
         }
         let found = record(&driver).advice;
         assert!(found[0].starts_with(advice), "{found:?}");
+    }
+}
+
+#[test]
+fn step_gets_no_credit_for_what_a_boot_has_cured() {
+    for has_booted in [false, true] {
+        let mut driver = mesh("", &[("restart", Effect::InVain)]);
+        let boot = |driver: &mut Driver, id: &str| {
+            let peer = crate::common::id(2);
+            let record = Record::HostRebooted { peer, boot_id: id.to_owned() };
+            driver
+                .commit(Entry { at: at(driver.now), by: peer, term: driver.term, record })
+                .1
+                .unwrap();
+        };
+        boot(&mut driver, "first");
+        driver.fails(2);
+        driver.until("the step", |driver| driver.executed().len() == 1);
+        driver.pass(2_000);
+        boot(&mut driver, if has_booted { "second" } else { "first" });
+        driver.host(2).verdict = Verdict::Pass;
+        until_over(&mut driver);
+        assert_eq!(driver.incident().was_repaired_automatically(), !has_booted);
+        assert_eq!(driver.history().contains("after a boot"), has_booted, "{}", driver.history());
     }
 }

@@ -197,7 +197,8 @@ impl Metrics {
                 .get_or_create(&labels!(runbook = runbook))
                 .observe(seconds(attempt.assigned_at, attempt.ended_at));
         }
-        self.pages_avoided.inc_by(u64::from(incident.was_repaired() && !incident.has_notified()));
+        let is_silent = !incident.has_notified() && !incident.is_run_by_hand();
+        self.pages_avoided.inc_by(u64::from(incident.was_repaired() && is_silent));
     }
 }
 

@@ -42,6 +42,7 @@ pub(crate) fn resolve(
     let in_time = incident.state != IncidentState::HandedOver;
     let succeeded = incident.repaired_by().is_some()
         && !incident.ended_half_way()
+        && !incident.has_booted_since_step()
         && ledger.roster.member(incident.peer).is_some();
     // A slow service can recover after the last step. That step must run again next time.
     let has_helped = if credits_success { succeeded } else { in_time };

@@ -10,11 +10,13 @@
 use super::after_attempt::after_attempt;
 use crate::{
     Ledger,
-    incident::{Fact, Incident, Reboot},
+    incident::{Attempt, Fact, Incident, Reboot},
     incident_store::IncidentStore,
     outcome::{Context, Effect, Outcome},
 };
+use protocol_documents::runbook::Action;
 use protocol_types::{
+    feature::Feature,
     id::{IncidentId, PeerId},
     incident_state::IncidentState,
     outcome::Part,
@@ -30,7 +32,12 @@ pub(crate) fn boot(ledger: &mut Ledger, context: &Context, peer: PeerId, boot_id
     if boot_id.len() > BOOT_ID_BYTES_MAX || !fits {
         return Err(Refusal::too_large("the boot id", BOOT_ID_BYTES_MAX));
     }
+    let before = ledger.roster.member(peer).and_then(|it| it.boot_id.as_deref());
+    let is_new = before.is_some_and(|it| it != boot_id);
     ledger.roster.boot(context, peer, boot_id)?;
+    if is_new && ledger.has(Feature::OneVerdict) {
+        note_unplanned_boot(ledger, context, peer);
+    }
     let waiting: Vec<IncidentId> = ledger
         .incidents
         .open_incidents()
@@ -56,6 +63,33 @@ pub(crate) fn boot(ledger: &mut Ledger, context: &Context, peer: PeerId, boot_id
         ledger.incidents.index_incident(id);
     }
     Ok(Effect::Done)
+}
+
+/// The boot may cure what a step has not, so that step must not get the credit.
+fn note_unplanned_boot(ledger: &mut Ledger, context: &Context, peer: PeerId) {
+    // A step can also boot its host without saying `reboot = true`.
+    let may_boot = |incident: &Incident, attempt: &Attempt| {
+        incident.step(attempt.step).is_none_or(|step| match &step.action {
+            Action::Run(command) => {
+                ["reboot", "shutdown"].iter().any(|it| command.words().contains(it))
+            }
+            Action::Http(_) | Action::Fence(_) | Action::Wake(_) | Action::Ssh(_) => true,
+            Action::Notify(_) | Action::Heal | Action::RestartContainer(_) => false,
+        })
+    };
+    let is_overtaken = |it: &&Incident| {
+        it.peer == peer
+            && it.trigger.check().is_some()
+            && it
+                .repaired_by()
+                .is_some_and(|last| last.reboot == Reboot::NotMeant && !may_boot(it, last))
+            && !it.has_booted_since_step()
+    };
+    for id in Vec::from_iter(ledger.incidents.open_incidents().filter(is_overtaken).map(|it| it.id))
+    {
+        let Some(incident) = ledger.incidents.all.get_mut(&id) else { continue };
+        incident.note(context.at, context.by, Fact::Booted);
+    }
 }
 
 impl IncidentStore {

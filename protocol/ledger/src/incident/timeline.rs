@@ -191,6 +191,8 @@ pub enum Fact {
     Merged,
     /// This new machine has taken the place of the host with its name.
     Replaced(PeerId),
+    /// Its host has booted after a step, and no step has asked for that.
+    Booted,
 }
 
 /// The approval that a step requests before it runs.

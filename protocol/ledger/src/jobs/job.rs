@@ -97,6 +97,12 @@ pub struct RecentSignal {
 }
 
 impl Job {
+    /// A failure without a text must not show that of the success before it.
+    pub fn last_message(&self) -> &str {
+        let has_failed = self.trouble.as_ref().is_some_and(|it| it.kind.is_failure());
+        if has_failed { &self.failed_with } else { &self.body }
+    }
+
     pub const fn recent_failures(&self) -> &Failures {
         &self.lately
     }

@@ -146,7 +146,8 @@ pub(crate) fn record_use(
 
 /// A use counts as helpful if its incident ends before anyone has to take over.
 pub(crate) fn record_end(ledger: &mut Ledger, id: IncidentId) {
-    let Some(incident) = ledger.incidents.all.get(&id).filter(|it| !it.went_to_a_person()) else {
+    let is_its_work = |it: &&Incident| !it.went_to_a_person() && !it.has_booted_since_step();
+    let Some(incident) = ledger.incidents.all.get(&id).filter(is_its_work) else {
         return;
     };
     let last = incident.last_attempt().map(|it| it.step);

@@ -94,6 +94,9 @@ fn cause_of_recovery(incident: &Incident, at: Timestamp) -> String {
             Some(_) | None => format!(", but not because of step \"{step}\", which had failed"),
         };
     }
+    if incident.has_booted_since_step() {
+        return " after a boot of its host".to_owned();
+    }
     // A person may have repaired it.
     if incident.went_to_a_person() {
         return format!("; step \"{step}\" had not helped in time");

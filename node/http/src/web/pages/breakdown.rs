@@ -5,8 +5,11 @@ use super::{
     widgets::{duration, share},
 };
 use maud::{Markup, html};
-use protocol::ledger::{incident::Incident, statistics::DAYS_MAX};
-use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
+use protocol::ledger::{
+    incident::Incident,
+    statistics::{DAYS_MAX, Tally},
+};
+use std::{cmp::Reverse, collections::BTreeMap};
 
 const ROWS_MAX: usize = 12;
 
@@ -50,33 +53,20 @@ pub(super) fn choices(view: &View<'_>) -> Markup {
     }
 }
 
-#[derive(Default)]
-struct Count {
-    all: u32,
-    repaired: u32,
-    took: Duration,
-}
-
 pub(super) fn tables<'a>(view: &'a View<'a>) -> Markup {
     let is_open = LEVELS.map(|(name, _)| view.query.text(name).is_empty());
     // A large mesh has too many hosts for the first view.
     let is_shown = [is_open[0], is_open[1], is_open[2] && !(is_open[0] && is_open[1])];
-    let mut tables: [BTreeMap<&str, Count>; 3] = Default::default();
-    for incident in view.ledger.recent_incidents(view.at, DAYS_MAX).filter(filter(view)) {
-        let took = incident
-            .closed_at
-            .filter(|_| incident.was_repaired())
-            .map(|end| end.since(incident.opened_at));
+    let mut tables: [BTreeMap<&str, Tally>; 3] = Default::default();
+    let recent = view.ledger.recent_incidents(view.at, DAYS_MAX).filter(filter(view));
+    for incident in recent.filter(|it| !it.is_run_by_hand()) {
         for ((table, name), _) in tables
             .iter_mut()
             .zip(groups(view, incident))
             .zip(is_shown)
             .filter(|(_, is_shown)| *is_shown)
         {
-            let count = table.entry(name).or_default();
-            (count.all, count.repaired) =
-                (count.all + 1, count.repaired + u32::from(took.is_some()));
-            count.took += took.unwrap_or_default();
+            table.entry(name).or_default().count_incident(incident);
         }
     }
     html! {
@@ -88,17 +78,17 @@ pub(super) fn tables<'a>(view: &'a View<'a>) -> Markup {
     }
 }
 
-fn table(view: &View<'_>, (level, title): (&str, &str), rows: BTreeMap<&str, Count>) -> Markup {
+fn table(view: &View<'_>, (level, title): (&str, &str), rows: BTreeMap<&str, Tally>) -> Markup {
     let mut rows = Vec::from_iter(rows);
-    rows.sort_by_key(|(_, count)| Reverse(count.all));
+    rows.sort_by_key(|(_, count)| Reverse(count.count));
     let shown = if view.query.text("all") == level { 20 * ROWS_MAX } else { ROWS_MAX };
     html! {
         table {
-            thead { tr { th { (title) } th { "Repaired" } th.num { "Average" } } }
+            thead { tr { th { (title) } th { "Repaired" } th.num { "Average length" } } }
             tbody { @for (name, count) in rows.iter().take(shown) { tr {
                 th scope="row" { a href=(view.query.link_with(&[(level, name), ("from", ""), ("all", "")])) { (name) } }
-                td.share { (share(count.repaired, count.all)) }
-                td.num { (count.took.checked_div(count.repaired).map(duration).unwrap_or_default()) }
+                td.share { (share(count.helped, count.count)) }
+                td.num { (count.mean().map(duration).unwrap_or_default()) }
             } } }
         }
         @if rows.len() > shown && shown == ROWS_MAX { p { a href=(view.query.link_with(&[("all", level)])) { "Show more" } } }

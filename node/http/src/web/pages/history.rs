@@ -10,7 +10,7 @@ use super::{
 use maud::{Markup, html};
 use protocol::ledger::{
     changes::ChangeKind,
-    incident::{Fact, Subject},
+    incident::Subject,
     statistics::{DAY, DAYS_MAX, Grouping, Tally},
 };
 use protocol::types::id::Name;
@@ -35,8 +35,8 @@ fn patterns(view: &View<'_>) -> Markup {
     let mut weak: Vec<_> = tallies(Grouping::Step).filter(|(_, it)| it.helped < it.count).collect();
     weak.sort_by_key(|(_, tally)| (tally.helped * 100 / tally.count, Reverse(tally.count)));
     html! {
-        h2 { "Recurring problems" } (table(["Host and problem", "Repaired"], &recurring))
-        h2 { "Least effective steps" } (table(["Runbook and step", "Helped"], &weak))
+        h2 { "Recurring problems" } (table(["Host and problem", "Repaired", "Average length"], &recurring))
+        h2 { "Least effective steps" } (table(["Runbook and step", "Helped", "Run time"], &weak))
         h2 { "Changes by operators" } (changes(view))
     }
 }
@@ -81,19 +81,15 @@ fn days(view: &View<'_>) -> Markup {
     let mut days: BTreeMap<u64, [u32; 2]> = BTreeMap::new();
     let (mut all, mut repaired, mut notified) = (0_usize, 0, 0);
     let mut approved = 0_usize;
-    for incident in view.ledger.recent_incidents(view.at, DAYS_MAX).filter(breakdown::filter(view))
-    {
+    let recent = view.ledger.recent_incidents(view.at, DAYS_MAX).filter(breakdown::filter(view));
+    for incident in recent.filter(|it| !it.is_run_by_hand()) {
         let day =
             days.entry(view.at.since(incident.opened_at).as_secs() / DAY.as_secs()).or_default();
         let is_repaired = incident.was_repaired();
         *day = [day[0] + 1, day[1] + u32::from(is_repaired)];
         all += 1;
-        let was_approved = incident
-            .timeline
-            .iter()
-            .any(|line| matches!(&line.fact, Fact::Approved(_, by) | Fact::ApprovedInBrowser(by) if by != protocol::ledger::standing_approvals::rules::STANDING_APPROVER));
-        repaired += usize::from(is_repaired && !was_approved);
-        approved += usize::from(is_repaired && was_approved);
+        repaired += usize::from(incident.was_repaired_automatically());
+        approved += usize::from(is_repaired && !incident.was_repaired_automatically());
         notified += usize::from(incident.has_notified());
     }
     let most = days.values().map(|day| day[0]).max().unwrap_or(0);
@@ -124,11 +120,11 @@ fn days(view: &View<'_>) -> Markup {
     }
 }
 
-fn table([name, result]: [&str; 2], rows: &[(String, Tally)]) -> Markup {
+fn table([name, result, time]: [&str; 3], rows: &[(String, Tally)]) -> Markup {
     html! {
         @if rows.is_empty() { p.soft { "None in the last 30 days." } } @else {
             table {
-                thead { tr { th { (name) } th { (result) } th.num { "Average" } } }
+                thead { tr { th { (name) } th { (result) } th.num { (time) } } }
                 tbody { @for (name, tally) in rows.iter().take(8) { tr {
                     th scope="row" { (name.replacen('/', ": ", 1)) }
                     td.share { (share(tally.helped, tally.count)) }

@@ -7,7 +7,7 @@ use super::{
 use maud::{Markup, html};
 use node_api::views::IncidentRow;
 use protocol::{
-    ledger::incident::{ApprovalRequest, Incident},
+    ledger::incident::{ApprovalRequest, Fact, Incident},
     record::Trigger,
     trigger::Problem,
     types::{incident_state::IncidentState, verdict::Verdict},
@@ -63,6 +63,10 @@ pub(super) fn progress(view: &View<'_>, incident: &Incident) -> Markup {
     let row = IncidentRow::of(view.agent, incident, view.at);
     let last = row.attempts.last().map_or("", |attempt| &attempt.step);
     let next = row.next.as_ref().map_or("", |next| &next.step);
+    let mut lines =
+        incident.timeline.iter().rev().take_while(|it| !matches!(it.fact, Fact::Assigned(_)));
+    let denier =
+        lines.find_map(|it| if let Fact::Denied(_, by, _) = &it.fact { Some(by) } else { None });
     html! {
         @match mark_of(incident) {
             Mark::Good if incident.was_repaired() => { "Repaired by “" (last) "”" }
@@ -70,6 +74,7 @@ pub(super) fn progress(view: &View<'_>, incident: &Incident) -> Markup {
             Mark::Off => "Closed by an operator",
             Mark::Acknowledged => { "Acknowledged by " (row.acknowledged_by.unwrap_or_default()) }
             Mark::NeedsAction if open_request(incident).is_some() => { "Approve “" (next) "”?" }
+            Mark::NeedsAction if denier.is_some() => { "Denied by " (denier.map_or("", String::as_str)) "; needs a person" }
             Mark::NeedsAction if incident.has_notified() => "On-call notified, no response yet",
             Mark::NeedsAction => "Needs a person, but no one was notified",
             Mark::OnHold => {

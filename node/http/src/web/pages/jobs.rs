@@ -16,10 +16,12 @@ pub(super) fn page(view: &View<'_>) -> Markup {
     let whole = view.ledger.whole();
     let mut all: Vec<&Job> = whole.into_iter().flat_map(|it| it.job_store().jobs()).collect();
     all.sort_by_key(|job| (job.trouble.is_none(), &job.name));
+    let resting = all.iter().filter(|job| rests(job, view.at)).count();
     let head = view.live(html! {
         h1 id="head" {
             @match all.iter().filter(|job| job.trouble.is_some()).count() {
                 _ if all.is_empty() => "No job checks in",
+                0 if resting > 0 => { (counted(resting, "job")) " paused, and no other one is late" }
                 0 => "All jobs are on time",
                 late => { (Mark::NeedsAction) (counted(late, "job")) " late or failed" }
             }
@@ -45,6 +47,20 @@ pub(super) fn page(view: &View<'_>) -> Markup {
     html! { (head) (search(view, "Name of a job")) (table) (view.live(alerts(view))) }
 }
 
+/// No deadline applies to it.
+fn rests(job: &Job, at: Timestamp) -> bool {
+    job.paused || job.snoozed_until > at
+}
+
+/// Green needs a run.
+fn mark_of(job: &Job, at: Timestamp) -> Mark {
+    match job.trouble {
+        Some(_) => Mark::Down,
+        None if rests(job, at) || job.last.is_none() => Mark::Off,
+        None => Mark::Healthy,
+    }
+}
+
 fn row(view: &View<'_>, job: &Job) -> Markup {
     let row = job_row(view.agent, job, view.at);
     let start = job.recent.iter().map(|event| event.at).min().unwrap_or(job.made_at);
@@ -53,7 +69,7 @@ fn row(view: &View<'_>, job: &Job) -> Markup {
     html! {
         tr {
             th scope="row" {
-                (if job.trouble.is_some() { Mark::Down } else { Mark::Healthy })
+                (mark_of(job, view.at))
                 (row.name) em { (row.state) }
                 span.sum.plain {
                     "Schedule: " (row.schedule) "."
@@ -72,7 +88,7 @@ fn row(view: &View<'_>, job: &Job) -> Markup {
                 }
             }
             td.num { @if let Some(due) = row.deadline { (date(due)) } }
-            td.wide.out { (job.body.chars().take(120).collect::<String>()) }
+            td.wide.out { (job.last_message().chars().take(120).collect::<String>()) }
         }
     }
 }

@@ -191,7 +191,7 @@ fn map(view: &View<'_>, hosts: &[MarkedHost<'_>]) -> Markup {
 }
 
 fn last_day(view: &View<'_>) -> Markup {
-    let incidents = || view.ledger.recent_incidents(view.at, 1);
+    let incidents = || view.ledger.recent_incidents(view.at, 1).filter(|it| !it.is_run_by_hand());
     let repaired: Vec<&Incident> = incidents().filter(|one| one.was_repaired()).collect();
     let unnoticed = repaired.iter().filter(|one| !one.has_notified()).count();
     html! {

@@ -190,6 +190,7 @@ fn failure_is_a_problem_at_once_and_keeps_its_message() {
     assert_eq!(job_store.troubled().count(), 0);
     // A new failure does not keep the text of the previous one.
     assert_eq!(says(&mut job_store, 8, Signal::Fail(None), ""), texts("done", ""));
+    assert_eq!(job_store.named("job").unwrap().last_message(), "");
 }
 
 #[test]
