@@ -2,4 +2,5 @@
 
 pub mod blocking;
 pub mod durable_file;
+pub mod file_names;
 pub mod user_text;

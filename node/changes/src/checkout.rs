@@ -7,13 +7,13 @@ use crate::{
     identity,
     store::hash_of,
 };
+use node_disk::file_names::{path_of, text_of};
 use node_system::access::Writer;
 use protocol_changes::{Kind, Operation, Plan, State, Undo};
 use std::{
     collections::BTreeSet,
     io,
     os::unix::fs::MetadataExt,
-    path::Path,
     time::{Duration, SystemTime},
 };
 
@@ -38,7 +38,7 @@ fn parts(state: Option<&State>) -> io::Result<(&str, Option<&str>)> {
 
 /// Also returns the mode of the files that would change.
 pub(super) fn plan(undo: &Undo) -> io::Result<(Plan, u32)> {
-    let git = Git::of(undo.path.as_ref());
+    let git = Git::of(&path_of(&undo.path));
     let ((old, branch), (new, present)) =
         (parts(undo.good.as_ref())?, parts(undo.replaced.as_ref())?);
     if git.owner == Writer::Unclear {
@@ -58,7 +58,7 @@ pub(super) fn plan(undo: &Undo) -> io::Result<(Plan, u32)> {
     };
     let (listed, written_here) =
         (diff(&["-z", "--name-status"])?, committed_here(&git, [old, new])?);
-    let moved_at = identity::last_change(undo.path.as_ref()).unwrap_or_else(SystemTime::now);
+    let moved_at = identity::last_change(&path_of(&undo.path)).unwrap_or_else(SystemTime::now);
     let mut plan = Plan::in_folder(&git.top);
     for [status, name] in Vec::from_iter(listed.split('\0')).as_chunks().0 {
         let operation = match *status {
@@ -66,7 +66,8 @@ pub(super) fn plan(undo: &Undo) -> io::Result<(Plan, u32)> {
             "D" => Operation::Remove,
             _ => Operation::Change,
         };
-        let written_at = git.top.join(name).symlink_metadata().and_then(|it| it.modified());
+        let written_at =
+            git.top.join(path_of(name)).symlink_metadata().and_then(|it| it.modified());
         let is_older = written_at.is_ok_and(|at| at + PULL_TAKES < moved_at);
         plan.add(operation, name, is_older || written_here.contains(*name));
     }
@@ -139,7 +140,7 @@ fn mode_of_files(git: &Git, plan: &Plan) -> io::Result<u32> {
     let ((uid, gid), mut modes) =
         (git.owner.ids().ok_or(io::ErrorKind::PermissionDenied)?, BTreeSet::new());
     for effect in &plan.effects {
-        let path = git.top.join(&effect.path);
+        let path = git.top.join(path_of(&effect.path));
         if is_key_file(&effect.path) {
             return refuse("a key has changed");
         } else if Writer::above(&path).and(git.owner) != git.owner {
@@ -181,7 +182,7 @@ fn branch_for(git: &Git, undo: &Undo) -> io::Result<Option<String>> {
 }
 
 pub(super) fn move_back(undo: &Undo) -> io::Result<()> {
-    let (git, (_, mode)) = (Git::of(undo.path.as_ref()), plan(undo)?);
+    let (git, (_, mode)) = (Git::of(&path_of(&undo.path)), plan(undo)?);
     let ((commit, branch), (present, _)) =
         (parts(undo.good.as_ref())?, parts(undo.replaced.as_ref())?);
     if let Some(name) = branch_for(&git, undo)? {
@@ -200,16 +201,17 @@ pub(super) fn move_back(undo: &Undo) -> io::Result<()> {
 
 /// One file of a commit must not go back alone. That would mix two versions, and the next pull would abort.
 pub(super) fn refuse_part_of_commit(undo: &Undo) -> io::Result<()> {
-    let path = Path::new(&undo.path);
+    let path = &*path_of(&undo.path);
     let top = path.ancestors().skip(1).find(|it| it.join(".git").exists());
     let Some(top) = top.filter(|_| !undo.keeps_content()) else { return Ok(()) };
-    let (git, name) =
-        (Git::of(&top.join(".git")), path.strip_prefix(top).unwrap_or(path).display());
+    let (git, name) = (Git::of(&top.join(".git")), text_of(path.strip_prefix(top).unwrap_or(path)));
     let has = |commit: &str, state: &Option<State>| {
         let text = git.ask(&["cat-file", "--filters", &format!("{commit}:{name}")]).ok();
         match state {
             Some(state) if state.kind == Kind::Link => text.as_ref() == Some(&state.content),
-            Some(state) => text.is_some_and(|it| hash_of(it.as_bytes()) == state.content),
+            Some(state) => {
+                text.is_some_and(|it| hash_of(&protocol::text::raw_bytes(&it)) == state.content)
+            }
             None => text.is_none(),
         }
     };

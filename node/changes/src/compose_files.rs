@@ -1,6 +1,8 @@
 //! Finds the files from which Compose has made a container. They only explain its change, and are never restored.
 
+use node_disk::file_names::path_of;
 use node_system::{managers::engines::answers::Details, safe_open};
+use protocol::text::of_raw_bytes;
 use serde_json::Value;
 use std::{
     collections::BTreeSet,
@@ -43,8 +45,8 @@ pub(super) fn of(details: &Details) -> BTreeSet<String> {
 }
 
 fn read(path: &str) -> Option<String> {
-    let (file, mut text) = (safe_open::open_through_links(Path::new(path)).ok()?.0, String::new());
-    file.take(BYTES_MAX).read_to_string(&mut text).ok().map(|_| text)
+    let (file, mut bytes) = (safe_open::open_through_links(&path_of(path)).ok()?.0, Vec::new());
+    file.take(BYTES_MAX).read_to_end(&mut bytes).ok().map(|_| of_raw_bytes(&bytes))
 }
 
 fn environments_in(text: &str, service: &str) -> Vec<String> {

@@ -4,6 +4,7 @@ use crate::{
     file_kinds::{is_left_out, is_setting},
     identity,
 };
+use node_disk::file_names::{path_of, text_of};
 use protocol_changes::is_code;
 use std::{
     collections::BTreeSet,
@@ -35,7 +36,7 @@ pub(super) fn below(
     let is_skipped = |path: &str| {
         is_left_out(path) || written.contains(path) || private.iter().any(|it| it == path)
     };
-    let device = fs::metadata(top).map_err(|error| format!("{top}: {error}"))?.dev();
+    let device = fs::metadata(path_of(top)).map_err(|error| format!("{top}: {error}"))?.dev();
     let mut search =
         Search { is_skipped: &is_skipped, device, entries_left: ENTRIES_MAX, files: Vec::new() };
     search.add(top, 0).ok_or_else(|| format!("{top} has too many files to look for a change"))?;
@@ -45,9 +46,9 @@ pub(super) fn below(
 impl Search<'_> {
     /// Returns `None` beyond the limits.
     fn add(&mut self, folder: &str, depth: usize) -> Option<()> {
-        for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+        for entry in fs::read_dir(path_of(folder)).into_iter().flatten().flatten() {
             self.entries_left = self.entries_left.checked_sub(1).filter(|_| depth < DEPTH_MAX)?;
-            let path = entry.path().to_string_lossy().into_owned();
+            let path = text_of(entry.path());
             let is_folder = entry.file_type().is_ok_and(|it| it.is_dir());
             let is_wanted = match is_folder {
                 true => identity::kind_of(Path::new(&path)).is_none(),

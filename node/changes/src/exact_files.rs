@@ -5,6 +5,7 @@ use crate::{
     owners,
     store::Store,
 };
+use node_disk::file_names::path_of;
 use node_system::access::{Writer, has_acl};
 use protocol_changes::{Kind, State, Undo, is_recursive};
 use std::{fs::Metadata, os::unix::fs::MetadataExt, path::Path};
@@ -29,7 +30,7 @@ pub(super) fn is_edit_of_root(undo: &Undo, writer: Writer) -> bool {
 
 /// Whether both versions can be written exactly as they were, and no other path would change. This call blocks.
 pub(super) fn is_possible(store: &Store, undo: &Undo) -> bool {
-    let (path, both) = (Path::new(&undo.path), || undo.good.iter().chain(&undo.replaced));
+    let (path, both) = (&*path_of(&undo.path), || undo.good.iter().chain(&undo.replaced));
     if undo.good == undo.replaced {
         return true;
     }

@@ -6,7 +6,9 @@ use nix::{
     libc::{ENODEV, EXDEV, FAN_REPORT_DFID_NAME},
     sys::fanotify::{EventFFlags, Fanotify, InitFlags, MarkFlags, MaskFlags},
 };
+use node_disk::file_names::path_of;
 use parking_lot::Mutex;
+use protocol::text::of_raw_bytes;
 use protocol_changes::TouchKind;
 use rustix::{
     buffer::spare_capacity,
@@ -66,7 +68,7 @@ impl FileEvent {
         Some(Self {
             pid: i32::from_ne_bytes(*event.get(PID_AT..)?.first_chunk()?),
             folder: FolderId(hasher.hash_one(event.get(FILESYSTEM_AT..end)?)),
-            name: CStr::from_bytes_until_nul(event.get(end..)?).ok()?.to_str().ok()?.to_owned(),
+            name: of_raw_bytes(CStr::from_bytes_until_nul(event.get(end..)?).ok()?.to_bytes()),
             mask: MaskFlags::from_bits_truncate(u64::from_ne_bytes(
                 *event.get(MASK_AT..)?.first_chunk()?,
             )),
@@ -150,7 +152,7 @@ impl FileEvents {
         let opening = MaskFlags::FAN_OPEN | MaskFlags::FAN_ONDIR;
         mark(&self.handles, true, opening, path)?;
         let opened = rustix::fs::open(
-            path,
+            path_of(path),
             OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC,
             Mode::empty(),
         );
@@ -195,5 +197,5 @@ fn changes() -> MaskFlags {
 
 fn mark(group: &Fanotify, is_wanted: bool, mask: MaskFlags, path: &str) -> io::Result<()> {
     let action = if is_wanted { MarkFlags::FAN_MARK_ADD } else { MarkFlags::FAN_MARK_REMOVE };
-    Ok(group.mark(action | MarkFlags::FAN_MARK_DONT_FOLLOW, mask, CWD, Some(path))?)
+    Ok(group.mark(action | MarkFlags::FAN_MARK_DONT_FOLLOW, mask, CWD, Some(&path_of(path)))?)
 }

@@ -3,7 +3,9 @@
 //! The settings of a checkout can name programs. So Git only runs as the user who can write them, and without hooks.
 //! It gets that user's own settings, which may have the filters that wrote the files.
 
+use node_disk::file_names::text_of;
 use node_system::access::{self, Writer};
+use protocol::text::of_raw_bytes;
 use std::{
     io::{self, Read},
     os::unix::fs::MetadataExt,
@@ -19,7 +21,7 @@ const COMMAND_SECONDS: u32 = 60;
 /// Nothing is downloaded.
 const OPTIONS: &str = "--no-optional-locks --literal-pathspecs -c core.hooksPath=/dev/null -c core.fsmonitor=false \
                        -c log.showSignature=false -c submodule.recurse=false -c protocol.allow=never \
-                       -c lfs.url=file:///dev/null";
+                       -c lfs.url=file:///dev/null -c core.quotePath=false";
 
 pub(super) struct Git {
     pub(super) top: PathBuf,
@@ -40,9 +42,9 @@ fn writer_of(file: &Path) -> Writer {
 }
 
 fn text(path: &Path) -> Option<String> {
-    let mut text = String::new();
-    access::open(path).ok()?.take(REFERENCES_BYTES_MAX).read_to_string(&mut text).ok()?;
-    Some(text.trim_end().to_owned())
+    let mut bytes = Vec::new();
+    access::open(path).ok()?.take(REFERENCES_BYTES_MAX).read_to_end(&mut bytes).ok()?;
+    Some(of_raw_bytes(bytes.trim_ascii_end()))
 }
 
 /// All its calls block.
@@ -106,8 +108,7 @@ impl Git {
             .ids()
             .and_then(|(uid, _)| node_net::accounts::User::with_id(uid))
             .map(|it| it.home);
-        let (home, top) =
-            (format!("HOME={}", home.as_deref().unwrap_or("/")), self.top.to_string_lossy());
+        let (home, top) = (format!("HOME={}", home.as_deref().unwrap_or("/")), text_of(&self.top));
         let start =
             ["env", &home, "git", "-C", &top, "--git-dir=.git", "--work-tree=."].into_iter();
         run(&Vec::from_iter(start.chain(OPTIONS.split(' ')).chain(arguments.iter().copied())))

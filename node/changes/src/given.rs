@@ -5,6 +5,7 @@ use crate::{
     file_kinds::{is_left_out, is_setting},
     identity,
 };
+use node_disk::file_names::{path_of, text_of};
 use node_system::{
     access::is_in_closed_folder,
     managers::{engines::Container, systemd::UnitState},
@@ -109,7 +110,7 @@ pub(super) fn of_unit(
         arguments.filter_map(|word| word.rsplit('=').next()).filter(|it| it.starts_with('/'));
     let credentials = entries(&format!("/run/credentials/{name}"));
     let paths =
-        named.map(PathBuf::from).chain(credentials).chain(hidden).chain(entries(folder)).collect();
+        named.map(path_of).chain(credentials).chain(hidden).chain(entries(folder)).collect();
     add_closed_files(&mut given, paths, service, private);
     given
 }
@@ -202,14 +203,19 @@ fn add_processes(given: &mut Given, proc: &Path, pids: &[i32]) {
                 .map(str::to_owned)
                 .collect()
         };
-        given.variables.extend(words("environ"));
+        // A log has a password that is no UTF-8 in its lossy form.
+        let lossy =
+            |it: String| String::from_utf8_lossy(&protocol::text::raw_bytes(&it)).into_owned();
+        given.variables.extend(words("environ").into_iter().flat_map(|it| [it.clone(), lossy(it)]));
+        let command = Vec::from_iter(words("cmdline").into_iter().map(lossy));
+        given.commands.extend(Some(command).filter(|all| all.len() > 1));
         // A single word is the program, or a title that has replaced the arguments.
         given.commands.extend(Some(words("cmdline")).filter(|all| all.len() > 1));
     }
 }
 
 fn entries(folder: &str) -> impl Iterator<Item = PathBuf> + use<> {
-    let all = fs::read_dir(folder).into_iter().flatten().flatten();
+    let all = fs::read_dir(path_of(folder)).into_iter().flatten().flatten();
     all.take(ENTRIES_MAX).map(|entry| entry.path())
 }
 
@@ -220,7 +226,7 @@ fn add_closed_files(
     private: &[PathBuf],
 ) {
     for root in &service.roots {
-        paths.push(PathBuf::from(&root.path));
+        paths.push(path_of(&root.path));
         paths.extend(
             matches!(root.scope, Scope::Tree | Scope::Application)
                 .then(|| entries(&root.path))
@@ -231,11 +237,9 @@ fn add_closed_files(
     let tops =
         service.roots.iter().filter(|it| matches!(it.scope, Scope::Tree | Scope::Application));
     let below = in_subfolders(tops.map(|it| it.path.as_str())).into_iter();
-    paths.extend(below.filter(|it| !service.written.contains(&*it.to_string_lossy())));
+    paths.extend(below.filter(|it| !service.written.contains(&text_of(it))));
     let (mut seen, mut left) = (BTreeSet::new(), BYTES_MAX);
-    paths.retain(|path| {
-        !service.logs.contains(&*path.to_string_lossy()) && seen.insert(path.clone())
-    });
+    paths.retain(|path| !service.logs.contains(&text_of(path)) && seen.insert(path.clone()));
     for file in paths.iter().filter_map(|path| read(path, private, false)) {
         match file {
             Closed::Text(path, text) if text.len() <= left => {
@@ -257,7 +261,7 @@ fn in_subfolders<'a>(tops: impl Iterator<Item = &'a str>) -> Vec<PathBuf> {
     for _ in 0..FOLDERS_MAX {
         let Some(folder) = open.pop_front() else { break };
         for path in entries(&folder) {
-            let (Ok(file), name) = (path.symlink_metadata(), path.to_string_lossy()) else {
+            let (Ok(file), name) = (path.symlink_metadata(), text_of(&path)) else {
                 continue;
             };
             let is_wanted = file.mode() & 0o044 == 0
@@ -270,7 +274,7 @@ fn in_subfolders<'a>(tops: impl Iterator<Item = &'a str>) -> Vec<PathBuf> {
                 && entries(&name).count() < ENTRIES_MAX
                 && identity::kind_of(&path).is_none()
             {
-                open.push_back(name.into_owned());
+                open.push_back(name);
             }
         }
     }
@@ -297,7 +301,7 @@ fn read(path: &Path, private: &[PathBuf], is_environment: bool) -> Option<Closed
     let mut bytes = Vec::new();
     file.take(if is_large { START_BYTES } else { FILE_BYTES_MAX }).read_to_end(&mut bytes).ok()?;
     let text = protocol::text::decode_output(&bytes);
-    let path = real.display().to_string();
+    let path = text_of(&real);
     if text.contains('\0') {
         None
     } else if is_large {

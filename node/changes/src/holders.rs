@@ -1,6 +1,6 @@
 //! Finds who holds the space, a port or the memory.
 
-use node_disk::blocking::run_blocking;
+use node_disk::{blocking::run_blocking, file_names::text_of};
 use node_system::{
     facts::{
         Facts,
@@ -193,7 +193,7 @@ pub async fn what_fills_disk(path: &Path) -> Option<String> {
     let (path, proc) = (path.canonicalize().ok()?, Places::default().proc);
     let search = run_blocking(move || {
         let all = filesystems::read(&proc).ok()?;
-        of_space(&proc, &all, filesystem_of(&all, path.to_str()?)?, &[])
+        of_space(&proc, &all, filesystem_of(&all, &text_of(&path))?, &[])
     });
     search.await.ok().flatten()
 }

@@ -101,7 +101,7 @@ use host_texts::HostTexts;
 use incidents::Incidents;
 use investigation::Investigation;
 use lookup::Lookup;
-use node_disk::blocking::run_blocking;
+use node_disk::{blocking::run_blocking, file_names::path_of};
 use node_system::{
     facts::{FRESH, Facts, service_memory::wall_clock},
     managers::engines,
@@ -485,7 +485,7 @@ impl Changes {
     pub async fn edited_at(&self, all: &[Undo]) -> Option<SystemTime> {
         let mut latest = None;
         for undo in all {
-            for path in Path::new(&undo.path).ancestors() {
+            for path in path_of(&undo.path).ancestors() {
                 if let Ok(file) = tokio::fs::symlink_metadata(path).await {
                     latest =
                         latest.max(Some(node_system::services::configuration::changed_at(&file)));

@@ -1,5 +1,6 @@
 //! Reads what a service has logged since a failure began, and what it logged before while it was well.
 
+use node_disk::file_names::path_of;
 use node_system::{
     facts::service_memory::wall_clock,
     managers::{engines::Container, systemd::journal},
@@ -12,7 +13,6 @@ use std::{
     collections::{BTreeMap, VecDeque},
     fs,
     io::{self, Read, Seek},
-    path::Path,
 };
 
 /// One for each scan.
@@ -29,7 +29,7 @@ impl LogSizes {
         self.0.retain(|path, _| services.values().any(|service| service.logs.contains(path)));
         for path in services.values().flat_map(|service| &service.logs) {
             let (size, sizes) = (
-                fs::metadata(path).map_or(0, |it| it.len()),
+                fs::metadata(path_of(path)).map_or(0, |it| it.len()),
                 self.0.entry(path.clone()).or_default(),
             );
             // After a rotation, all lines are new.
@@ -50,7 +50,7 @@ impl LogSizes {
         LogTimes { well_since, recent_since: since, .. }: LogTimes,
     ) {
         for path in &service.logs {
-            let Ok(file) = fs::metadata(path) else { continue };
+            let Ok(file) = fs::metadata(path_of(path)) else { continue };
             let sizes = self.0.get(path).into_iter().flatten();
             let known = sizes.clone().rfind(|(at, _)| *at <= since).map(|(_, size)| *size);
             // An application can open its log only for an error, which is how we learn of it.
@@ -85,7 +85,7 @@ impl LogSizes {
 
 /// The last whole lines between two offsets.
 pub(super) fn part(path: &str, from: u64, to: Option<u64>) -> io::Result<String> {
-    let mut file = safe_open::open(Path::new(path), &[])?;
+    let mut file = safe_open::open(&path_of(path), &[])?;
     let length = file.metadata()?.len();
     let (from, to) = (if from > length { 0 } else { from }, to.unwrap_or(length));
     let (start, mut bytes) = (from.max(to.saturating_sub(READ_BYTES_MAX)), Vec::new());

@@ -1,11 +1,12 @@
 //! Answers the questions that `protocol_changes` has about this host.
 
 use crate::{compose_files, contract, owners, package_files, packages, renames, store::Store};
+use node_disk::file_names::path_of;
 use node_net::accounts::{Group, User};
 use node_system::access::{self, Writer};
 use protocol::types::time::Timestamp;
 use protocol_changes::{Host, Kind, Relations, Role, Service, Services, State, Undo};
-use std::{collections::BTreeSet, fs, io, path::Path};
+use std::{collections::BTreeSet, fs, io};
 
 /// The store, together with the services of this host.
 pub(super) struct Lookup<'a>(pub(super) &'a Store, pub(super) &'a Services);
@@ -51,7 +52,7 @@ impl Host for Lookup<'_> {
 
     fn is_writable_by(&self, users: &BTreeSet<u32>, path: &str, state: &State) -> bool {
         let is_shared = state.kind != Kind::Link && state.mode & 0o022 != 0;
-        let by_folder = match Writer::above(Path::new(path)) {
+        let by_folder = match Writer::above(&path_of(path)) {
             Writer::Agent => false,
             Writer::User(uid) => users.contains(&uid),
             Writer::Unclear => true,
@@ -60,7 +61,7 @@ impl Host for Lookup<'_> {
     }
 
     fn is_in_closed_folder(&self, path: &str) -> bool {
-        access::is_in_closed_folder(Path::new(path))
+        access::is_in_closed_folder(&path_of(path))
     }
 
     fn public_names(&self) -> BTreeSet<String> {
@@ -70,7 +71,7 @@ impl Host for Lookup<'_> {
     }
 
     fn is_missing(&self, path: &str) -> bool {
-        fs::metadata(path).is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
+        fs::metadata(path_of(path)).is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
     }
 
     fn is_package_of(&self, package: &str, service: &Service) -> bool {

@@ -7,6 +7,7 @@ use crate::{
     scan::{Walk, time_of},
     store::{OWNERS, Store},
 };
+use node_disk::file_names::path_of;
 use node_system::facts::service_memory::wall_clock;
 use protocol_changes::{Root, Scope};
 use std::{
@@ -95,12 +96,12 @@ impl OwnerSearch {
                 folder.uid() != 0 || entered.contains(path.as_str()) || self.lists.has(path);
             let Some(top) = above.or(is_wanted.then_some(path.as_str())) else { continue };
             let tree = self.trees.entry(top.to_owned()).or_insert_with(|| Tree {
-                system: FileSystem::of(Path::new(top), folder),
+                system: FileSystem::of(&path_of(top), folder),
                 folders: Vec::new(),
                 latest: earlier.get(top).and_then(|it| it.latest),
                 is_outdated: false,
             });
-            tree.folders.push(PathBuf::from(path));
+            tree.folders.push(path_of(path));
             tree.is_outdated |= self.lists.is_outdated(top, &tree.system.inode(folder));
         }
     }

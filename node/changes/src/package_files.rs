@@ -7,10 +7,8 @@ use crate::{
     store::{Store, disk_of},
 };
 use data_encoding::HEXLOWER;
-use node_system::{
-    access::{self, Writer},
-    inventory,
-};
+use node_disk::file_names::matching;
+use node_system::access::{self, Writer};
 use protocol_changes::{KeptPackage, PackageDisk, Services};
 use sha2::{Digest, Sha256};
 use std::{
@@ -90,8 +88,7 @@ fn stem(name: &str, version: &str) -> String {
 fn file_in(folder: &Path, name: &str, version: &str) -> Option<PathBuf> {
     let start = glob::Pattern::escape(&folder.join(stem(name, version)).to_string_lossy());
     let [file] =
-        <[PathBuf; 1]>::try_from(Vec::from_iter(inventory::paths(&format!("{start}*.deb"))))
-            .ok()?;
+        <[PathBuf; 1]>::try_from(Vec::from_iter(matching(&format!("{start}*.deb")))).ok()?;
     Some(file)
 }
 

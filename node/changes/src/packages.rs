@@ -1,13 +1,13 @@
 //! Finds the package of a service, and installs its earlier version.
 
 use crate::{archives, host_texts, package_files, store::Store};
+use node_disk::file_names::{matching, read_with_names};
 use node_system::{
     access::{Writer, has_acl},
     facts::{
         installed::{LISTS, PACKAGES},
         package_managers::PackageManager,
     },
-    inventory,
 };
 use parking_lot::Mutex;
 use protocol_changes::{Operation, Plan, Service, Undo};
@@ -34,9 +34,9 @@ pub(super) fn has_part_of(files: &[String], service: &Service) -> bool {
 
 /// A library has one list for each architecture. This call blocks.
 pub(super) fn files_of(package: &str) -> Vec<String> {
-    let list = fs::read_to_string(format!("{LISTS}/{package}.list")).unwrap_or_else(|_none| {
+    let list = read_with_names(format!("{LISTS}/{package}.list")).unwrap_or_else(|_none| {
         let pattern = format!("{LISTS}/{}:*.list", glob::Pattern::escape(package));
-        inventory::paths(&pattern).filter_map(|it| fs::read_to_string(it).ok()).collect()
+        matching(&pattern).filter_map(|it| read_with_names(it).ok()).collect()
     });
     list.lines().map(str::to_owned).collect()
 }

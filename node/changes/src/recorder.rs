@@ -9,6 +9,7 @@ use crate::{
     touches::{LOGS_MAX, Touches},
     watcher::Watcher,
 };
+use node_disk::file_names::path_of;
 use node_system::facts::installed::PACKAGES;
 use protocol::types::time::Timestamp;
 use protocol_changes::{
@@ -96,7 +97,7 @@ impl Recorder {
                 .last()
                 .zip(new.loads().last())
                 .is_some_and(|(a, b)| b.since(*a).as_secs() < 2);
-            let exists = |path: &String| Path::new(path).exists();
+            let exists = |path: &String| path_of(path).exists();
             // It has loaded these, although no search can find them now.
             let is_removed = |it: &Root| {
                 !exists(&it.path) && old.releases.is_empty() && old.served_root(&it.path).is_none()
@@ -138,7 +139,7 @@ impl Recorder {
         let above = roots.chain([PACKAGES]).filter_map(|path| Some(path.rsplit_once('/')?.0));
         let around = self.services.values().flat_map(|it| &it.surroundings).map(String::as_str);
         let others = BTreeSet::from_iter(above.chain(around)).into_iter().filter_map(|path| {
-            let folder = Path::new(path).symlink_metadata().ok().filter(|it| it.is_dir())?;
+            let folder = path_of(path).symlink_metadata().ok().filter(|it| it.is_dir())?;
             private
                 .iter()
                 .all(|it| !Path::new(path).starts_with(it))

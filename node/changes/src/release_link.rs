@@ -4,6 +4,7 @@ use crate::{
     file_kinds::{SETTING_BYTES_MAX, has_other_secret, is_left_out},
     identity,
 };
+use node_disk::file_names::{path_of, text_of};
 use node_system::{
     access::{self, Writer},
     services::{configuration::changed_at, open_logs::is_log_path},
@@ -32,9 +33,9 @@ fn text(path: &Path) -> Option<String> {
 fn files_of(release: &Path) -> io::Result<BTreeMap<String, Metadata>> {
     let (mut open, mut all, mut count) = (vec![String::new()], BTreeMap::new(), 0);
     while let Some(folder) = open.pop() {
-        for entry in fs::read_dir(release.join(&folder))? {
+        for entry in fs::read_dir(release.join(path_of(&folder)))? {
             let entry = entry?;
-            let (path, name) = (entry.path(), format!("{folder}{}", entry.file_name().display()));
+            let (path, name) = (entry.path(), format!("{folder}{}", text_of(entry.file_name())));
             let is_disposable =
                 DISPOSABLE.iter().any(|it| path.ends_with(it)) || name.ends_with(".pid");
             count += 1;
@@ -59,8 +60,8 @@ fn files_of(release: &Path) -> io::Result<BTreeMap<String, Metadata>> {
 
 /// It is empty for any path but a link between two folders.
 pub(super) fn plan(undo: &Undo) -> io::Result<Plan> {
-    let link = Path::new(&undo.path);
-    let old = undo.good.as_ref().map(|it| link.with_file_name(&it.content));
+    let link = &*path_of(&undo.path);
+    let old = undo.good.as_ref().map(|it| link.with_file_name(path_of(&it.content)));
     let Some(old) = old.filter(|old| old.is_dir() && link.is_symlink() && link.is_dir()) else {
         return Ok(Plan::default());
     };
@@ -73,7 +74,8 @@ pub(super) fn plan(undo: &Undo) -> io::Result<Plan> {
             return Err(io::Error::other(format!("{name} was edited in the earlier release")));
         }
         for (name, file) in files_of(link)? {
-            let (paths, before) = ([old.join(&name), link.join(&name)], earlier.remove(&name));
+            let (paths, before) =
+                ([old.join(path_of(&name)), link.join(path_of(&name))], earlier.remove(&name));
             let operation = if before.is_some() { Operation::Change } else { Operation::Remove };
             if file.is_symlink() {
                 let [was, is] = paths.each_ref().map(|it| it.canonicalize().ok());

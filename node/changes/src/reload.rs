@@ -1,7 +1,10 @@
 //! Lets a service test and load its configuration.
 
 use crate::{packages, scan::Walk};
-use node_disk::blocking::run_blocking;
+use node_disk::{
+    blocking::run_blocking,
+    file_names::{path_of, read_with_names},
+};
 use node_system::{
     access::Writer,
     environment::Environment,
@@ -43,7 +46,7 @@ async fn run(words: Vec<String>, within: Duration) -> CommandResult {
 pub(super) fn variables_of(state: &UnitState) -> Option<Vec<String>> {
     let mut all = state.environment.clone();
     for path in state.environment_files().map(Path::new).filter(|path| path.exists()) {
-        let text = std::fs::read_to_string(Writer::is_trusted(path).then_some(path)?).ok()?;
+        let text = read_with_names(Writer::is_trusted(path).then_some(path)?).ok()?;
         all.extend(text.lines().filter_map(|line| Some(shlex::split(line)?.join(" "))));
     }
     Some(all)
@@ -65,7 +68,7 @@ pub(super) async fn test(
         let walk = Walk::of(&roots, &[]);
         let files =
             walk.paths.iter().filter(|(_, found)| found.has_content && found.file.is_some());
-        let all = files.map(|(path, _)| (path.clone(), Writer::of(Path::new(path))));
+        let all = files.map(|(path, _)| (path.clone(), Writer::of(&path_of(path))));
         Vec::from_iter(all.filter(|(_, writer)| *writer != Writer::Agent))
     });
     let writers = writers.await.map_err(|error| error.to_string())?;

@@ -3,6 +3,7 @@
 //! A user may control the folders above it. So it only acts on the very inode that the question has named.
 
 use crate::scan;
+use node_disk::file_names::{path_of, text_of};
 use node_system::{access, services::configuration::changed_at};
 use protocol::types::time::Timestamp;
 use protocol_changes::{Kind, State, Undo, other_path};
@@ -11,7 +12,7 @@ use std::{
     fs::{self, File, Metadata},
     io,
     os::unix::fs::MetadataExt,
-    path::Path,
+    path::{Path, PathBuf},
     time::Duration,
 };
 
@@ -22,7 +23,7 @@ const SAME_MOMENT: Duration = Duration::from_secs(2);
 
 /// Without a recorded inode, it is the one older entry whose inode has changed at that time.
 pub(super) fn find(path: &str, before: &State, at: Timestamp) -> Option<State> {
-    let path = Path::new(path);
+    let path = &*path_of(path);
     let is_it = |file: &Metadata| {
         // A new file can get the inode of a removed one.
         let is_older = file.created().is_ok_and(|born| scan::time_of(born).plus(SAME_MOMENT) < at);
@@ -42,7 +43,7 @@ pub(super) fn find(path: &str, before: &State, at: Timestamp) -> Option<State> {
         is_same.then(|| (entry.path(), file, state))
     });
     let [(other, file, state)] = <[_; 1]>::try_from(Vec::from_iter(all)).ok()?;
-    let other_name = other.file_name()?.to_str()?.to_owned();
+    let other_name = text_of(other.file_name()?);
     // No content is written, so none needs a copy.
     let kind = if file.is_dir() { Kind::Folder } else { state.kind };
     let state = State { kind, content: String::new(), attributes: None, other_name, ..state };
@@ -50,11 +51,12 @@ pub(super) fn find(path: &str, before: &State, at: Timestamp) -> Option<State> {
 }
 
 /// The open folder and both names, if each name has the inode that the undo expects.
-fn open(undo: &Undo) -> io::Result<(File, [String; 2])> {
+fn open(undo: &Undo) -> io::Result<(File, [PathBuf; 2])> {
     let changed = || io::Error::other("it has changed again");
     let other = other_path(undo).ok_or_else(changed)?;
-    let name = |path: &str| path.rsplit('/').next().unwrap_or_default().to_owned();
-    let parent = Path::new(&undo.path).parent().ok_or_else(changed)?;
+    let name = |path: &str| path_of(path.rsplit('/').next().unwrap_or_default());
+    let path = path_of(&undo.path);
+    let parent = path.parent().ok_or_else(changed)?;
     let (folder, names) = (access::open(parent)?, [name(&undo.path), name(&other)]);
     for (name, expected) in names.iter().zip([&undo.replaced, &undo.good]) {
         let found = match Path::new(&access::path_of(&folder)).join(name).symlink_metadata() {

@@ -9,6 +9,7 @@ use crate::{
     images, owners, packages, renames, replacement, scan,
     store::{Store, WRITING},
 };
+use node_disk::file_names::path_of;
 use node_system::access::{self, Writer};
 use protocol_changes::{Kind, State, Undo, other_path};
 use rustix::fs::OFlags;
@@ -16,7 +17,6 @@ use std::{
     fs::{self, File, Permissions},
     io::{self, Read},
     os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, PermissionsExt, fchown, lchown, symlink},
-    path::Path,
 };
 
 /// The owner of a link gives no rights, and a user can't create one for root.
@@ -30,7 +30,8 @@ fn comparable(state: &State) -> State {
 
 /// Opens a file to write it in place, and returns who may do that. A user could swap the path, but not the inode.
 fn open_in_place(undo: &Undo) -> io::Result<(File, Writer)> {
-    let (path, writer) = (Path::new(&undo.path), Writer::above(Path::new(&undo.path)));
+    let path = &*path_of(&undo.path);
+    let writer = Writer::above(path);
     if !is_edit_of_root(undo, writer) {
         return Ok((writer.run(|| access::open_with(path, OFlags::RDWR))?, writer));
     }
@@ -52,7 +53,7 @@ pub(super) fn is_unchanged(store: &Store, undo: &Undo) -> bool {
     } else if undo.kind() == Some(Kind::Image) {
         return images::is_unchanged(store, undo);
     }
-    let (path, expected) = (Path::new(&undo.path), undo.replaced.as_ref().map(comparable));
+    let (path, expected) = (&*path_of(&undo.path), undo.replaced.as_ref().map(comparable));
     let has_content = expected.as_ref().is_some_and(|state| !state.content.is_empty());
     let found = path
         .symlink_metadata()
@@ -109,7 +110,7 @@ fn one(store: &Store, undo: &Undo, all: &[Undo]) -> io::Result<()> {
     if other_path(undo).is_some() {
         return renames::swap(undo);
     }
-    let path = Path::new(&undo.path);
+    let path = &*path_of(&undo.path);
     let (folder, writer) = (path.parent().unwrap_or(path), Writer::above(path));
     let content =
         if undo.keeps_content() { Some(Vec::new()) } else { store.content(undo.good.as_ref()) };
@@ -167,7 +168,7 @@ fn one(store: &Store, undo: &Undo, all: &[Undo]) -> io::Result<()> {
         }
         None => writer.run(|| check().and_then(|()| fs::remove_file(path)))?,
         Some(link) if link.kind == Kind::Link => writer.run(|| {
-            let new = temporary.make_in(folder, |path| symlink(&link.content, path))?;
+            let new = temporary.make_in(folder, |path| symlink(path_of(&link.content), path))?;
             if writer == Writer::Agent {
                 lchown(new.path(), Some(link.uid), Some(link.gid))?;
             }

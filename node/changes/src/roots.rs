@@ -6,7 +6,9 @@ use crate::{
     identity,
     scan::{self, Walk},
 };
-use node_system::{access::Writer, inventory};
+use node_disk::file_names::{matching, path_of, read_with_names, text_of};
+use node_system::access::Writer;
+use protocol::text::of_raw_bytes;
 use protocol_changes::{Mentions, Role, Root, Scope, Service, is_code};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -66,10 +68,6 @@ fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     fs::read_dir(folder).into_iter().flatten().flatten().take(ENTRIES_MAX).map(|it| it.path())
 }
 
-fn text_of(path: &Path) -> String {
-    path.to_string_lossy().into_owned()
-}
-
 fn leads_to_text(path: &Path) -> bool {
     path.canonicalize().is_ok_and(|real| real.metadata().is_ok_and(|file| is_text(&real, &file)))
 }
@@ -96,7 +94,7 @@ fn links_in(path: &Path) -> impl Iterator<Item = PathBuf> {
 
 /// The names in `/etc/hosts` that stand for other hosts.
 fn other_hosts() -> Vec<(String, Ipv4Addr)> {
-    let text = fs::read_to_string("/etc/hosts").unwrap_or_default();
+    let text = read_with_names("/etc/hosts").unwrap_or_default();
     let own = rustix::system::uname().nodename().to_string_lossy().into_owned();
     let of_line = |line: &str| {
         let mut words = line.split('#').next()?.split_whitespace();
@@ -112,14 +110,14 @@ fn other_hosts() -> Vec<(String, Ipv4Addr)> {
 impl Roots {
     /// Also watches the folders above it, and the links among them. Returns the path without links.
     pub(super) fn add(&mut self, path: &str, scope: Scope, role: Role) -> Option<PathBuf> {
-        let given =
-            Some(Path::new(path)).filter(|it| is_watched(it) && self.all.len() < ROOTS_MAX)?;
+        let path = path_of(path);
+        let given = Some(&*path).filter(|it| is_watched(it) && self.all.len() < ROOTS_MAX)?;
         let real = given.canonicalize().ok().or_else(|| real_parent(given));
         if real.as_ref().is_some_and(|real| !is_watched(real)) || !has_only_safe_links(given) {
             return None;
         }
         let mut insert = |path: &Path, scope, role| {
-            self.all.extend(path.to_str().map(|path| Root { path: path.to_owned(), scope, role }));
+            self.all.insert(Root { path: text_of(path), scope, role });
         };
         for link in links_in(given).filter(|it| it.parent() != Some(Path::new("/"))) {
             insert(&link, Scope::Tree, role);
@@ -139,7 +137,7 @@ impl Roots {
                 && path.components().count() > 2
                 && path.parent() != Some(Path::new("/home"))
         };
-        let mut links = BTreeSet::from_iter(links_in(Path::new(folder)));
+        let mut links = BTreeSet::from_iter(links_in(&path_of(folder)));
         let real = self
             .add(folder, Scope::Access, Role::Configuration)
             .filter(|it| !is_packaged(&text_of(it)));
@@ -164,7 +162,7 @@ impl Roots {
             let leads_here =
                 |it: &PathBuf| it.is_symlink() && it.canonicalize().is_ok_and(|it| it == top);
             let found = Vec::from_iter(beside.filter(leads_here));
-            links.extend(found.into_iter().filter(|_| Path::new(folder).starts_with(top)));
+            links.extend(found.into_iter().filter(|_| path_of(folder).starts_with(top)));
             for entry in entries(top) {
                 if entry.is_symlink() && identity::kind_of(&entry).is_some() {
                     self.add(&text_of(&entry), Scope::Application, role);
@@ -189,7 +187,7 @@ impl Roots {
                     && link.parent().is_some_and(|it| target.starts_with(it))
             })
         };
-        self.releases.extend(links.iter().filter(is_release).map(|it| text_of(it)));
+        self.releases.extend(links.iter().filter(is_release).map(text_of));
         self.all.extend(links.iter().map(|it| Root {
             path: text_of(it),
             scope: Scope::Tree,
@@ -205,7 +203,7 @@ impl Roots {
             return;
         };
         for folder in entries(&top.join("lib")) {
-            self.add(&text_of(&folder.join("site-packages")), Scope::Application, Role::Program);
+            self.add(&text_of(folder.join("site-packages")), Scope::Application, Role::Program);
         }
     }
 
@@ -245,14 +243,14 @@ impl Roots {
 
     /// A text that is named as an argument or in a setting is recorded, whatever its name.
     pub(super) fn add_named(&mut self, path: &str, scope: Scope) {
-        let is_file = Path::new(path).is_file();
+        let is_file = path_of(path).is_file();
         match scope {
             _ if path.starts_with("/etc/") && is_file => {
                 self.add(path, Scope::Tree, Role::Configuration)
             }
             _ if is_packaged(path) => None,
             _ if is_file && is_code(path) => self.add(path, Scope::Tree, Role::Program),
-            _ if leads_to_text(Path::new(path)) => self.add(path, Scope::Tree, Role::Configuration),
+            _ if leads_to_text(&path_of(path)) => self.add(path, Scope::Tree, Role::Configuration),
             Scope::Application if is_file => self.add(path, Scope::Tree, Role::Configuration),
             Scope::Tree | Scope::Application | Scope::Pages | Scope::Access => {
                 self.add(path, scope, Role::Configuration)
@@ -277,8 +275,8 @@ impl Roots {
             }
             let pattern = format!("/etc/{}", glob::Pattern::escape(name));
             let patterns = [pattern.clone(), format!("{pattern}.*")];
-            for path in patterns.iter().flat_map(|it| inventory::paths(it)) {
-                self.add(&path.to_string_lossy(), Scope::Tree, Role::Configuration);
+            for path in patterns.iter().flat_map(|it| matching(it)) {
+                self.add(&text_of(path), Scope::Tree, Role::Configuration);
             }
         }
     }
@@ -306,8 +304,8 @@ impl Roots {
                     continue;
                 }
                 let bytes =
-                    scan::read(Path::new(path), file, true).1.filter(|bytes| !bytes.contains(&0));
-                let text = String::from_utf8_lossy(bytes.as_deref().unwrap_or_default());
+                    scan::read(&path_of(path), file, true).1.filter(|bytes| !bytes.contains(&0));
+                let text = of_raw_bytes(bytes.as_deref().unwrap_or_default());
                 let Mentions { paths, addresses, ports } = Mentions::of(&text);
                 let words = || {
                     text.lines().flat_map(|it| it.split('#').next()).flat_map(|it| {
@@ -349,27 +347,27 @@ impl Roots {
     }
 
     fn add_mention(&mut self, file: &str, path: &str, scope: Scope) {
-        let writer = Writer::of(Path::new(file));
+        let writer = Writer::of(&path_of(file));
         let is_own = |it: fs::Metadata| {
             it.is_file() && [Writer::Agent, Writer::User(it.uid())].contains(&writer)
         };
         // A service may only open its log for each line.
         if path.ends_with(".log")
             && is_error_log(path)
-            && fs::symlink_metadata(path).is_ok_and(is_own)
+            && fs::symlink_metadata(path_of(path)).is_ok_and(is_own)
         {
             self.logs.insert(path.to_owned());
         }
         if scope == Scope::Access && !is_packaged(path) && is_watched(Path::new(path)) {
-            self.add_surroundings(Path::new(path), 3);
+            self.add_surroundings(&path_of(path), 3);
         }
         if writer != Writer::Agent {
-            self.add_own_folder(Path::new(path), writer);
+            self.add_own_folder(&path_of(path), writer);
             return;
         }
         self.add_named(path, scope);
         if scope == Scope::Application {
-            self.included.extend(Path::new(path).canonicalize().iter().map(|it| text_of(it)));
+            self.included.extend(path_of(path).canonicalize().iter().map(text_of));
         }
         if scope == Scope::Pages && !path.starts_with("/etc/") {
             for root in self.add_application(path, Role::Configuration) {

@@ -8,6 +8,7 @@ use crate::{
     store::{Store, hash_of},
 };
 use data_encoding::HEXLOWER;
+use node_disk::file_names::{path_of, text_of};
 use node_system::{
     access::{self, Writer},
     services::configuration::changed_at,
@@ -54,8 +55,8 @@ pub(super) struct Found {
 impl Found {
     fn new(path: &str, file: Option<Metadata>, has_content: bool, scope: Scope) -> Self {
         let is_folder =
-            has_content && file.as_ref().is_some_and(|it| identity::is_folder(path.as_ref(), it));
-        let identity = is_folder.then(|| identity::last_change(Path::new(path))).flatten();
+            has_content && file.as_ref().is_some_and(|it| identity::is_folder(&path_of(path), it));
+        let identity = is_folder.then(|| identity::last_change(&path_of(path))).flatten();
         Self { file, has_content, is_of_application: scope != Scope::Tree, identity }
     }
 
@@ -133,7 +134,7 @@ impl Walk {
 
     fn add(&mut self, root: &Root, private: &[PathBuf], visited: &BTreeSet<(String, Scope)>) {
         let has_content = matches!(root.scope, Scope::Tree | Scope::Application);
-        let top = fs::symlink_metadata(&root.path).ok();
+        let top = fs::symlink_metadata(path_of(&root.path)).ok();
         let device =
             top.as_ref().filter(|it| it.is_dir() && root.scope != Scope::Access).map(Metadata::dev);
         let has_files = |path: &str| identity::kind_of(Path::new(path)).is_none();
@@ -155,11 +156,10 @@ impl Walk {
                 (false, true) => OTHER_PATHS_MAX,
                 (false, false) => TREE_PATHS_MAX,
             };
-            let entries = fs::read_dir(&folder).into_iter().flatten().flatten().take(limit);
+            let entries =
+                fs::read_dir(path_of(&folder)).into_iter().flatten().flatten().take(limit);
             // The order must not depend on the file system, because the end may be left out.
-            let entries = BTreeMap::from_iter(
-                entries.filter_map(|it| Some((it.file_name().into_string().ok()?, it))),
-            );
+            let entries = BTreeMap::from_iter(entries.map(|it| (text_of(it.file_name()), it)));
             let has_data =
                 || entries.keys().any(|it| self.data.contains(&format!("{folder}/{it}")));
             if may_wait && (entries.len() == limit || (is_inner && has_data())) {
@@ -207,7 +207,7 @@ impl Walk {
                 {
                     let size =
                         if file.is_file() && has_content && !is_data { file.len() } else { 0 };
-                    let is_folder = identity::is_folder(path.as_ref(), &file);
+                    let is_folder = identity::is_folder(&path_of(&path), &file);
                     let has_content = has_content && (is_folder || !is_data) && size <= bytes_left;
                     self.incomplete.extend((size > bytes_left).then(|| root.path.clone()));
                     bytes_left = bytes_left.saturating_sub(size);
@@ -223,7 +223,7 @@ impl Walk {
             Some(Form::Text) => Form::Text,
             _ if file.len() == 0 => return true,
             Some(Form::Other(at)) if *at == changed_at(file) => Form::Other(*at),
-            _ if is_text(path.as_ref(), file) => Form::Text,
+            _ if is_text(&path_of(path), file) => Form::Text,
             Some(Form::Other(_)) | None => Form::Other(changed_at(file)),
         };
         self.forms.insert(path.to_owned(), form);
@@ -275,7 +275,8 @@ impl Walk {
         now: Timestamp,
     ) {
         let is_gone = |path: &str| {
-            fs::symlink_metadata(path).is_err_and(|it| it.kind() != io::ErrorKind::PermissionDenied)
+            fs::symlink_metadata(path_of(path))
+                .is_err_and(|it| it.kind() != io::ErrorKind::PermissionDenied)
         };
         let unseen =
             history.subjects().filter_map(Subject::path).filter(|it| !self.paths.contains_key(*it));
@@ -314,7 +315,7 @@ pub(super) fn time_of(at: SystemTime) -> Timestamp {
 
 /// The folder above it knows when that was.
 fn removal(path: &str) -> Sighting {
-    let folder = Path::new(path).ancestors().find_map(|it| it.symlink_metadata().ok());
+    let folder = path_of(path).ancestors().find_map(|it| it.symlink_metadata().ok());
     Sighting {
         changed_at: folder.as_ref().map(changed_at).map(time_of).unwrap_or_default(),
         ..Sighting::default()
@@ -346,9 +347,9 @@ impl<'a> Copies<'a> {
     }
 
     fn sighting(&mut self, path: &str, file: &Metadata, found: &Found) -> Sighting {
-        let (mut state, bytes) = read(Path::new(path), file, found.has_content);
+        let (mut state, bytes) = read(&path_of(path), file, found.has_content);
         if state.kind == Kind::Commit && !state.content.is_empty() {
-            state.title = Git::of(path.as_ref()).title();
+            state.title = Git::of(&path_of(path)).title();
         }
         let is_copied =
             state.kind == Kind::Dependencies || (state.kind == Kind::File && !is_packaged(path));
@@ -379,7 +380,7 @@ pub(super) fn read(path: &Path, file: &Metadata, has_content: bool) -> (State, O
         let content = commit.flatten().or(list.as_deref().map(hash_of)).unwrap_or_default();
         return (State { content, ..state }, list);
     } else if file.is_symlink() {
-        let content = path.read_link().unwrap_or_default().to_string_lossy().into_owned();
+        let content = text_of(path.read_link().unwrap_or_default());
         return (State { kind: Kind::Link, content, ..state }, None);
     } else if !has_content || file.len() > HASH_BYTES_MAX {
         return (state, None);

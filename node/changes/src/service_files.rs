@@ -7,6 +7,7 @@ use crate::{
     roots::{ROOTS_MAX, Roots},
     touches::LOGS_MAX,
 };
+use node_disk::file_names::{path_of, text_of};
 use node_system::{
     access::Writer,
     facts::{processes, sockets},
@@ -16,6 +17,7 @@ use node_system::{
         members::{self, Members},
         open_logs::is_log_path,
     },
+    words::{arguments_in, paths_in},
 };
 use protocol_changes::{Role, Root, Scope, Service};
 use std::{
@@ -41,14 +43,10 @@ fn script_in<'a>(words: &[&'a str]) -> Option<&'a str> {
     has_file.then_some(arguments[script])
 }
 
-fn text_of(path: PathBuf) -> Option<String> {
-    path.into_os_string().into_string().ok()
-}
-
 /// Learns what its processes could write, what they have open for that, and their connections.
 fn record_processes(service: &mut Service, proc: &Path, pids: &[i32]) {
     service.users = pids.iter().filter_map(|pid| user_of(proc, *pid)).collect();
-    let open = pids.iter().flat_map(|pid| members::written_files(proc, *pid)).filter_map(text_of);
+    let open = pids.iter().flat_map(|pid| members::written_files(proc, *pid)).map(text_of);
     let open = BTreeSet::from_iter(open.filter(|it| it.starts_with('/') && !it.ends_with(')')));
     let is_data = |path: &String| !is_log_path(path) && !is_volatile(Path::new(path));
     service.keeps_data |= open.iter().any(is_data);
@@ -68,20 +66,19 @@ fn add_processes(roots: &mut Roots, service: &mut Service, proc: &Path, pids: &[
     for pid in pids {
         let folder = proc.join(format!("{pid}/cwd")).read_link().unwrap_or_default();
         let command = members::text(proc, pid, "cmdline");
-        let words = Vec::from_iter(command.split(['\0', ' ']));
-        words.iter().take(2).for_each(|word| roots.add_environment_of(&folder.join(word)));
+        let words = arguments_in(&command);
+        words.iter().take(2).for_each(|word| roots.add_environment_of(&folder.join(path_of(word))));
         // A user can give a process any title.
         let user = user_of(proc, pid).map_or(Writer::Unclear, Writer::User);
         let is_own = |path: &PathBuf| {
             user.run(|| node_system::access::open(path)?.metadata()).is_ok_and(|it| it.is_file())
         };
-        let script = script_in(&words).map(|script| folder.join(script)).filter(is_own);
+        let script = script_in(&words).map(|script| folder.join(path_of(script))).filter(is_own);
         let code = script.as_deref().and_then(Path::parent).filter(|it| !it.ends_with("bin"));
-        let folders =
-            [folder.as_path()].into_iter().chain(code).filter_map(|it| text_of(it.to_owned()));
+        let folders = [folder.as_path()].into_iter().chain(code).map(text_of);
         service.folders.extend(folders.filter(|it| !it.is_empty()));
         let maps = members::text(proc, pid, "maps");
-        let mapped = maps.lines().filter_map(|line| Some(PathBuf::from(&line[line.find('/')?..])));
+        let mapped = maps.lines().filter_map(|line| Some(path_of(&line[line.find('/')?..])));
         let files = mapped.chain(members::open_files(proc, pid).take(256));
         around.extend(files.filter_map(|file| Some(file.parent()?.to_owned())));
     }
@@ -127,7 +124,7 @@ pub(super) fn of_program(
         let settings = format!("{home}/.config/{}", unit.split(['@', '.']).next().unwrap_or(unit));
         service
             .protected
-            .extend(roots.add(&settings, Scope::Tree, Role::Configuration).and_then(text_of));
+            .extend(roots.add(&settings, Scope::Tree, Role::Configuration).map(text_of));
         for end in ["", ".d"] {
             roots.add(&format!("{home}/.config/systemd/user/{unit}{end}"), Scope::Tree, Role::Unit);
         }
@@ -159,29 +156,28 @@ pub(super) fn of_unit(
     service.programs.clear();
     for command in state.commands().filter(|command| !command.words.is_empty()) {
         // The script of a shell names files too.
-        let words = Vec::from_iter(command.words.iter().flat_map(|word| word.split([' ', '\n'])));
+        let words =
+            command.words.iter().flat_map(|word| match Path::new(folder).join(word).exists() {
+                true => vec![word.as_str()],
+                false => word.split([' ', '\n']).collect(),
+            });
+        let words = Vec::from_iter(words);
         let script = script_in(&words).map(|script| Path::new(folder).join(script));
         for program in script
             .into_iter()
             .chain([PathBuf::from(words[0])])
             .filter(|it| it.is_absolute() && it.is_file())
         {
-            roots.add(&program.to_string_lossy(), Scope::Tree, Role::Program);
+            roots.add(&text_of(&program), Scope::Tree, Role::Program);
             roots.add_environment_of(&program);
             let paths = program.canonicalize().into_iter().chain([program.components().collect()]);
-            service
-                .programs
-                .extend(paths.filter_map(|path| path.into_os_string().into_string().ok()));
+            service.programs.extend(paths.map(text_of));
         }
-        let paths = words[1..].iter().flat_map(|word| word.split(['=', '"']));
-        paths
-            .filter(|word| word.starts_with('/'))
-            .for_each(|path| roots.add_named(path, Scope::Access));
+        let paths = command.words[1..].iter().flat_map(|word| paths_in(word));
+        paths.for_each(|path| roots.add_named(path, Scope::Access));
     }
-    let variables = state.environment.iter().flat_map(|line| line.split([' ', '=', '"']));
-    variables
-        .filter(|word| word.starts_with('/'))
-        .for_each(|path| roots.add_named(path, Scope::Access));
+    let variables = state.environment.iter().flat_map(|line| paths_in(line));
+    variables.for_each(|path| roots.add_named(path, Scope::Access));
     roots.add_application(folder, Role::Program);
     roots.add_names(name);
     let mut pids = oldest_members(proc, &state.control_group);
@@ -223,10 +219,10 @@ pub(super) fn of_container(
     let is_setting = |path: &str| {
         let is_small =
             |it: std::fs::Metadata| it.is_file() && it.len() <= MOUNTED_SETTING_BYTES_MAX;
-        service.protected.contains(path) && Path::new(path).metadata().is_ok_and(is_small)
+        service.protected.contains(path) && path_of(path).metadata().is_ok_and(is_small)
     };
     for path in container.details.bind_mounts() {
-        let is_folder = Path::new(path).is_dir();
+        let is_folder = path_of(path).is_dir();
         if is_folder && !path.starts_with("/var/lib/") && !is_packaged(path) {
             roots.add(path, Scope::Application, Role::Program);
         } else if is_setting(path) {
@@ -260,7 +256,7 @@ pub(super) fn of_container(
 pub(super) fn logs_of(proc: &Path, pids: &[i32]) -> impl Iterator<Item = String> {
     let own = pids.iter().take(4).filter(move |pid| !processes::is_in_container(proc, **pid));
     let open = own.flat_map(move |pid| members::written_files(proc, *pid));
-    open.filter_map(text_of).filter(|path| path.starts_with('/') && is_error_log(path))
+    open.map(text_of).filter(|path| path.starts_with('/') && is_error_log(path))
 }
 
 /// Its manager writes them, and names them after it.

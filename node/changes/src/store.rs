@@ -6,7 +6,10 @@
 //! undos that have not helped, and `owners.json` the owner of each inode. A damaged part counts as missing.
 
 use data_encoding::HEXLOWER;
-use node_disk::durable_file::{PRIVATE, read_if_present, write_durably};
+use node_disk::{
+    durable_file::{PRIVATE, read_if_present, write_durably},
+    file_names::path_of,
+};
 use node_system::facts::filesystems;
 use protocol_changes::{ContainerVersion, History, Kind, PackageDisk, State, Undo, other_path};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -226,7 +229,7 @@ impl Store {
                 let Some(hash) = state.as_ref().and_then(copy_of) else { continue };
                 let missing = || io::Error::other(format!("the copy of {} is lost", undo.path));
                 let bytes = self.copy(hash).ok_or_else(missing)?;
-                let path = folder.join(side).join(undo.path.trim_start_matches('/'));
+                let path = folder.join(side).join(path_of(undo.path.trim_start_matches('/')));
                 create(path.parent().unwrap_or(&folder))?;
                 write_durably(&path, &bytes, PRIVATE)?;
             }

@@ -7,6 +7,7 @@ use crate::{
     scan::{self, Walk},
     watcher::{Heard, Write},
 };
+use node_disk::file_names::path_of;
 use node_system::facts::installed::PACKAGES;
 use protocol_changes::{Service, Services, Subject, Touch, TouchKind, is_code};
 use std::{collections::BTreeMap, path::Path, time::Duration};
@@ -69,7 +70,7 @@ impl Touches {
                 } else if owners.is_empty() {
                     let kind = if key == path { write.kind } else { TouchKind::Written };
                     is_news |= self.add_one(&key, actor.as_deref(), &Write { kind, ..write });
-                } else if write.kind != TouchKind::Access && !Path::new(&path).is_dir() {
+                } else if write.kind != TouchKind::Access && !path_of(&path).is_dir() {
                     for (_, service) in
                         services.iter_mut().filter(|(name, _)| owners.contains(name))
                     {
@@ -104,7 +105,7 @@ impl Touches {
             .map(|it| it.kind)
             .filter(|it| is_same || (*it, kind) == (TouchKind::Created, TouchKind::Removed));
         let Some(kind) = first.map_or(Some(kind), |first| first.then(kind)) else { return true };
-        let file = Path::new(path).symlink_metadata().ok();
+        let file = path_of(path).symlink_metadata().ok();
         let touch = Touch {
             at,
             kind,
@@ -112,7 +113,7 @@ impl Touches {
             author: actor
                 .map(Actor::author)
                 .or_else(|| earlier.clone().filter(|_| is_same)?.author),
-            state: file.map(|file| scan::read(Path::new(path), &file, false).0),
+            state: file.map(|file| scan::read(&path_of(path), &file, false).0),
             read_by: BTreeMap::new(),
             repeats: earlier.map_or(0, |it| it.repeats.saturating_add((!is_same).into())),
         };

@@ -14,10 +14,13 @@ use crate::{
     service_files,
     store::HISTORY,
 };
-use node_disk::blocking::run_blocking;
+use node_disk::{
+    blocking::run_blocking,
+    file_names::{path_of, text_of},
+};
 use node_system::{
     facts::{Facts, installed::is_as_shipped, service_memory::wall_clock},
-    managers::programs::is_program,
+    managers::{programs::is_program, systemd::service::named_files},
     services::{
         Target,
         configuration::{self, changed_at},
@@ -32,7 +35,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fs::Metadata,
     os::unix::fs::MetadataExt,
-    path::{Path, PathBuf},
+    path::PathBuf,
     sync::Arc,
     time::{Duration, UNIX_EPOCH},
 };
@@ -61,11 +64,13 @@ pub async fn unloaded_edit(
         None => examine(facts, target, &private).await?,
     };
     let times = load_times(facts, target, &service);
-    let (of_start, of_reload) = match target {
-        Target::Unit(unit) => unit.named_files(configuration),
-        Target::Container(_) | Target::Program(_) => Default::default(),
+    let unit = match target {
+        Target::Unit(unit) => Some((Arc::clone(&unit.state), configuration.to_vec())),
+        Target::Container(_) | Target::Program(_) => None,
     };
     let search = run_blocking(move || {
+        let (of_start, of_reload) =
+            unit.map(|(it, paths)| named_files(&it, &paths)).unwrap_or_default();
         let mut newer = Newer::of_roots(&service, times, &private)?;
         newer.add_named(&of_start, times.code)?;
         newer.add_named(&of_reload, times.settings)?;
@@ -209,13 +214,13 @@ impl Newer {
     fn add_named(&mut self, patterns: &[String], loaded: Timestamp) -> Result<(), String> {
         let since = UNIX_EPOCH + loaded.since(Timestamp::default());
         for (path, file) in configuration::changed(patterns, since)? {
-            self.add(path.to_string_lossy().into_owned(), &file, loaded, true);
+            self.add(text_of(path), &file, loaded, true);
         }
         Ok(())
     }
 
     fn add(&mut self, path: String, file: &Metadata, loaded: Timestamp, is_named: bool) {
-        let whole = identity::last_change(Path::new(&path));
+        let whole = identity::last_change(&path_of(&path));
         let at = time_of(whole.unwrap_or_else(|| changed_at(file)));
         let is_vague = (file.is_dir() && whole.is_none()) || at > wall_clock().plus(SAME_LOAD);
         if at > loaded && is_vague {

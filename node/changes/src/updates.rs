@@ -1,6 +1,6 @@
 //! The updates that apt or dnf would install, and those that they must leave out. All calls here block.
 
-use node_disk::durable_file::write_durably;
+use node_disk::{durable_file::write_durably, file_names::read_with_names};
 use node_system::{
     access::Writer,
     facts::{installed::has_apt, package_managers::PackageManager},
@@ -90,7 +90,7 @@ pub fn exclude(held: &[(String, String)], further: &[String]) -> io::Result<()> 
 /// The folders in /proc of the processes that have started this one, with their names. The nearest comes first.
 pub fn callers() -> impl Iterator<Item = (String, String)> {
     fn field(pid: &str, key: &str) -> Option<String> {
-        let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+        let status = read_with_names(format!("/proc/{pid}/status")).ok()?;
         Some(status.lines().find_map(|it| it.strip_prefix(key))?.trim().to_owned())
     }
     let pids = std::iter::successors(field("self", "PPid:"), |pid| field(pid, "PPid:"));

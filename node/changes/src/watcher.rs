@@ -7,6 +7,7 @@ use crate::{
     actor::Actor,
     fanotify::{FileEvent, FileEvents, FolderId},
 };
+use node_disk::file_names::path_of;
 use node_system::facts::service_memory::wall_clock;
 use parking_lot::Mutex;
 use protocol::types::time::Timestamp;
@@ -222,7 +223,7 @@ impl State {
         let kind = event.touches().fold(writes.get(&actor).map(|it| it.kind), sum);
         // `install` removes a file and then creates it.
         let Some(kind) =
-            kind.or_else(|| Path::new(&path).symlink_metadata().ok().map(|_| TouchKind::Written))
+            kind.or_else(|| path_of(&path).symlink_metadata().ok().map(|_| TouchKind::Written))
         else {
             return drop(self.heard.writes.remove(&path));
         };

@@ -1,6 +1,7 @@
 //! Reads a file, and the files that it includes.
 
 use crate::output::{NoteKind, Output, Place};
+use node_disk::file_names::{Hidden, expand, text_of};
 use std::{
     cell::Cell,
     collections::BTreeMap,
@@ -121,10 +122,11 @@ impl File {
     /// next to the first file.
     fn find(&self, pattern: &str, at: &Place, out: &mut Output) -> Vec<PathBuf> {
         let below = |folder: &Path, pattern: &str| -> Vec<PathBuf> {
-            let folder = PathBuf::from(glob::Pattern::escape(&folder.to_string_lossy()));
-            let found = glob::glob(&folder.join(pattern).to_string_lossy()).into_iter().flatten();
+            let folder = PathBuf::from(glob::Pattern::escape(&text_of(folder)));
+            let found =
+                expand(&folder.join(pattern).to_string_lossy(), Hidden::Matched).into_iter();
             // Reading reports a path that can't be searched.
-            let found = found.map(|path| path.unwrap_or_else(|error| error.path().to_owned()));
+            let found = found.map(|path| path.unwrap_or_else(|error| error.folder));
             found.filter(|path| path.is_file() && !path.to_string_lossy().ends_with('~')).collect()
         };
         let written = below(self.path.parent().unwrap_or(&self.path), pattern);

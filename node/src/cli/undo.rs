@@ -11,6 +11,7 @@ use node_api::{
     views::envelope::{SCHEMA, read},
 };
 use node_changes::{UndoItem, UndoPreview, UndoRequest};
+use node_disk::file_names::text_of;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 
@@ -69,7 +70,7 @@ fn target(word: &str) -> Result<String, Failure> {
         |above: &Path| Some(above.canonicalize().ok()?.join(path.strip_prefix(above).ok()?));
     let real = path.ancestors().skip(path.file_name().is_some().into()).find_map(resolved);
     let real: PathBuf = real.as_deref().unwrap_or(&path).components().collect();
-    real.to_str().map(str::to_owned).ok_or_else(|| wrong("it is not in UTF-8".to_owned()))
+    Ok(text_of(real))
 }
 
 fn text(preview: &UndoPreview) -> String {

@@ -2,10 +2,12 @@
 //!
 //! Such a user can replace a folder with a link at any moment. With that user's rights, the link leads nowhere new.
 
+use node_disk::file_names::read_with_names;
 use node_net::{
     accounts::{Group, User},
     run_within,
 };
+use protocol::text::of_raw_bytes;
 use protocol_changes::UNDO_UNIT;
 use rustix::{
     fs::{Mode, OFlags},
@@ -99,7 +101,7 @@ impl Writer {
         self.pipe(seconds, words, |output| {
             output.take(OUTPUT_BYTES_MAX).read_to_end(&mut bytes).map(drop)
         })?;
-        Ok(String::from_utf8_lossy(&bytes).into_owned())
+        Ok(of_raw_bytes(&bytes))
     }
 
     /// Likewise, but `read` gets the output while it comes. This call blocks.
@@ -110,7 +112,9 @@ impl Writer {
         read: impl FnOnce(ChildStdout) -> io::Result<()>,
     ) -> io::Result<()> {
         let mut command = Command::new("env");
-        command.args(self.command()).args(words);
+        command
+            .args(self.command())
+            .args(words.iter().map(|it| node_disk::file_names::path_of(it)));
         command.env_clear().env("PATH", PROGRAMS).current_dir("/").stderr(Stdio::null());
         let (status, ()) = run_within(&mut command, Duration::from_secs(seconds.into()), read)?;
         if !status.success() {
@@ -217,7 +221,7 @@ pub fn public_names() -> BTreeSet<String> {
     let users = User::all().into_iter().map(|it| it.name);
     let accounts = users.chain(Group::all().into_iter().map(|it| it.name));
     let hosts =
-        ["/etc/hosts", "/etc/hostname"].map(|path| fs::read_to_string(path).unwrap_or_default());
+        ["/etc/hosts", "/etc/hostname"].map(|path| read_with_names(path).unwrap_or_default());
     accounts
         .chain(hosts.iter().flat_map(|text| text.split_whitespace()).map(str::to_owned))
         .collect()

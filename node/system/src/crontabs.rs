@@ -1,5 +1,6 @@
 //! The crontabs of this host, and which of them cron reads.
 
+use node_disk::file_names::matching;
 use rustix::fs::Access;
 use std::{
     fs,
@@ -26,7 +27,7 @@ struct CrontabFile<'a> {
 
 /// Also those that cron skips.
 pub fn all() -> impl Iterator<Item = PathBuf> {
-    CRONTABS.into_iter().flat_map(crate::inventory::paths).filter(|it| it.is_file())
+    CRONTABS.into_iter().flat_map(matching).filter(|it| it.is_file())
 }
 
 pub fn read_by_cron() -> impl Iterator<Item = PathBuf> {

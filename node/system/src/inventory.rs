@@ -7,13 +7,13 @@ use crate::{
     managers::engines,
     sites,
 };
-use node_disk::blocking::run_blocking;
+use node_disk::{blocking::run_blocking, file_names::matching};
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
     net::SocketAddr,
-    path::{Path, PathBuf},
+    path::Path,
     time::Duration,
 };
 
@@ -144,16 +144,12 @@ fn add_listeners(proc: &Path, services: &mut BTreeMap<String, Listeners>) -> Res
     Ok(())
 }
 
-pub fn paths(pattern: &str) -> impl Iterator<Item = PathBuf> {
-    glob::glob(pattern).into_iter().flatten().flatten()
-}
-
 pub fn certificates() -> BTreeSet<String> {
-    let files = CONFIGURATIONS.into_iter().flat_map(paths).filter(|path| path.is_file());
+    let files = CONFIGURATIONS.into_iter().flat_map(matching).filter(|path| path.is_file());
     let texts = files.filter_map(|path| fs::read(path).ok());
     let named = texts.flat_map(|bytes| certificates_in(&String::from_utf8_lossy(&bytes)));
     let renewed =
-        paths("/etc/letsencrypt/live/*/fullchain.pem").map(|path| path.display().to_string());
+        matching("/etc/letsencrypt/live/*/fullchain.pem").map(|path| path.display().to_string());
     named.chain(renewed).filter(|path| Path::new(path).is_file()).collect()
 }
 
@@ -170,7 +166,7 @@ fn certificates_in(configuration: &str) -> Vec<String> {
 }
 
 pub fn drives() -> BTreeSet<String> {
-    let drives = ["/sys/block/sd*", "/sys/block/nvme*n1"].into_iter().flat_map(paths);
+    let drives = ["/sys/block/sd*", "/sys/block/nvme*n1"].into_iter().flat_map(matching);
     let fixed = drives
         .filter(|drive| fs::read(drive.join("removable")).is_ok_and(|flag| flag.starts_with(b"0")));
     fixed.filter_map(|drive| Some(format!("/dev/{}", drive.file_name()?.to_str()?))).collect()

@@ -8,6 +8,7 @@
 //! - [`access`], [`account`], [`safe_open`]: keep other users from directing what root does.
 //! - [`connection`], [`http_client`], [`certificates`]: how checks, steps and notifiers reach a server.
 //! - [`secrets`], [`templates`]: where secrets come from, how they are filled in, and how they are hidden.
+//! - [`words`]: the words and paths in settings and command lines.
 //! - [`recording`]: the inputs of decisions, which tests replay.
 
 pub mod access;
@@ -32,3 +33,4 @@ pub mod secrets;
 pub mod services;
 pub mod sites;
 pub mod templates;
+pub mod words;

@@ -254,15 +254,25 @@ pub struct Mentions {
 
 impl Mentions {
     pub fn of(text: &str) -> Self {
-        static PATH: LazyLock<Regex> = LazyLock::new(|| {
-            Regex::new(r#"(?:^|[\s="'(,]|unix:)(/[A-Za-z0-9_.@+-]+/[A-Za-z0-9_./@+-]*)"#)
-                .expect("the tests use it")
+        // A quoted text may be a path with spaces, or a command.
+        static PATHS: LazyLock<[Regex; 2]> = LazyLock::new(|| {
+            let quoted = r#""(/[^"$*?{:/]+/[^"$*?{:]*)"|'(/[^'$*?{:/]+/[^'$*?{:]*)'"#;
+            let plain =
+                r#"(?:^|[\s="'(,]|unix:)(/[A-Za-z0-9_.@+-]+/(?:[A-Za-z0-9_./@+-]|[^\x00-\x7f])*)"#;
+            [quoted, plain].map(|it| Regex::new(it).expect("the tests use it"))
         });
         let mut found = Self::default();
         for line in text.lines().filter_map(crate::statements::statement) {
-            let before = |end: usize| line[..end].split_whitespace().last().map(str::to_lowercase);
-            for path in PATH.captures_iter(line).filter_map(|all| all.get(1)) {
-                let scope = match before(path.start()).as_deref() {
+            let before = |end: usize| {
+                let start = line[..end].trim_end_matches(['"', '\'']);
+                start.split_whitespace().last().map(str::to_lowercase)
+            };
+            let all = PATHS.iter().flat_map(|it| it.captures_iter(line));
+            for path in all.filter_map(|all| all.get(1).or(all.get(2))) {
+                // Of `"/srv/$name"` or `"/srv/my blog"`, the beginning is another folder.
+                let is_cut = line[..path.start()].ends_with(['"', '\''])
+                    && !line[path.end()..].starts_with(['"', '\'']);
+                let scope = match before(path.start()).filter(|_| !is_cut).as_deref() {
                     Some("root" | "documentroot" | "alias") => Scope::Pages,
                     Some("include" | "includeoptional" | "import" | "source") => Scope::Application,
                     _ => Scope::Access,
@@ -282,5 +292,23 @@ impl Mentions {
             );
         }
         found
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn path_in_a_setting_can_have_any_name() {
+        for (line, path, scope) in [
+            ("root \"/srv/my blog\";", "/srv/my blog", Scope::Pages),
+            ("include '/etc/a,b/c.conf';", "/etc/a,b/c.conf", Scope::Application),
+            ("source \"/opt/$APP/env\"", "/opt", Scope::Access),
+            ("file = /srv/café/menu", "/srv/café/menu", Scope::Access),
+            ("command = \"/usr/bin/shop /etc/shop.conf\"", "/etc/shop.conf", Scope::Access),
+        ] {
+            assert!(Mentions::of(line).paths.contains(&(path.to_owned(), scope)), "{line}");
+        }
     }
 }

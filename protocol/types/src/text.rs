@@ -113,7 +113,43 @@ pub fn explained(reason: &str, text: &str, line: usize) -> String {
 /// Replaces the characters that control a terminal. Line ends and tabs stay.
 pub fn printable(text: &str) -> Cow<'_, str> {
     let controls = |c: char| c.is_control() && c != '\n' && c != '\t';
-    if text.contains(controls) { text.replace(controls, "\u{fffd}").into() } else { text.into() }
+    if !text.contains(|c| controls(c) || raw_byte_of(c).is_some()) {
+        return text.into();
+    }
+    // Most names that are no UTF-8 are Latin-1.
+    let chars = text.chars().map(|c| raw_byte_of(c).map_or(c, char::from));
+    chars.map(|c| if controls(c) { '\u{fffd}' } else { c }).collect()
+}
+
+/// These private characters stand for the bytes of a file name that are no UTF-8.
+const RAW_BYTES: u32 = 0x10_ff00;
+
+fn raw_byte_of(c: char) -> Option<u8> {
+    u8::try_from(u32::from(c).checked_sub(RAW_BYTES)?).ok().filter(|it| !it.is_ascii())
+}
+
+/// A text from which [`raw_bytes`] gets the same bytes again. An ordinary name stays as it is.
+pub fn of_raw_bytes(bytes: &[u8]) -> String {
+    let escaped = |byte: &u8| char::from_u32(RAW_BYTES + u32::from(*byte));
+    let mut text = String::with_capacity(bytes.len());
+    for chunk in bytes.utf8_chunks() {
+        for c in chunk.valid().chars() {
+            match raw_byte_of(c) {
+                Some(_) => text.extend(c.to_string().as_bytes().iter().filter_map(escaped)),
+                None => text.push(c),
+            }
+        }
+        text.extend(chunk.invalid().iter().filter_map(escaped));
+    }
+    text
+}
+
+pub fn raw_bytes(text: &str) -> Cow<'_, [u8]> {
+    if text.is_ascii() {
+        return text.as_bytes().into();
+    }
+    let bytes = |c: char| raw_byte_of(c).map_or_else(|| c.to_string().into_bytes(), |it| vec![it]);
+    text.chars().flat_map(bytes).collect()
 }
 
 /// `1 host` or `2 hosts`.

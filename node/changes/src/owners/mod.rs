@@ -9,6 +9,7 @@ use crate::{
     store::{HISTORY, OWNERS, Store, hash_of},
 };
 use lists::{Owner, OwnerList, OwnerLists};
+use node_disk::file_names::{path_of, text_of};
 use node_system::{access, services::configuration::changed_at};
 use protocol_changes::{History, RECURSION_TAKES, State, Undo, is_of_same_file, is_recursive};
 use rustix::{
@@ -35,7 +36,7 @@ const COMPARED_BYTES_MAX: u64 = 16 << 20;
 pub(super) fn open_same(undo: &Undo) -> io::Result<Option<File>> {
     let is_due = |it: &&State| it.inode != 0 && is_of_same_file(undo) && geteuid().is_root();
     let Some(good) = undo.good.as_ref().filter(is_due) else { return Ok(None) };
-    let file = match access::open_inode(Path::new(&undo.path), good.inode) {
+    let file = match access::open_inode(&path_of(&undo.path), good.inode) {
         // On NFS, root has no rights.
         Err(error) if error.kind() == io::ErrorKind::PermissionDenied => return Ok(None),
         other => other?,
@@ -76,7 +77,7 @@ pub(super) fn any_entry(
 
 /// Whether the entries of a folder have got its new owner too.
 pub(super) fn has_given_entries_away(undo: &Undo) -> bool {
-    let path = Path::new(&undo.path);
+    let path = &*path_of(&undo.path);
     path.symlink_metadata().ok().zip(undo.good.as_ref()).is_some_and(|(folder, good)| {
         any_entry(path, &folder, |entry| {
             (entry.uid() == folder.uid() && folder.uid() != good.uid)
@@ -151,7 +152,7 @@ fn each_entry(store: &Store, undo: &Undo, all: &[Undo], visit: Visit<'_>) -> io:
     };
     let lists: OwnerLists = store.load(OWNERS);
     let recursion = Recursion {
-        system: FileSystem::of(Path::new(&undo.path), &folder.metadata()?),
+        system: FileSystem::of(&path_of(&undo.path), &folder.metadata()?),
         folder: [good, replaced],
         lists: [good, replaced].map(|it| lists.while_owned(&undo.path, it)),
         left_out: all.iter().map(|it| it.path.as_str()).collect(),
@@ -181,7 +182,7 @@ impl Recursion<'_> {
                 Err(Errno::NOENT) => continue,
                 other => File::from(other?),
             };
-            let (file, path) = (opened.metadata()?, format!("{path}/{}", name.display()));
+            let (file, path) = (opened.metadata()?, format!("{path}/{}", text_of(&name)));
             // A second name may lie outside of the folder.
             let is_own =
                 if file.is_dir() { file.dev() == self.system.device } else { file.nlink() == 1 };

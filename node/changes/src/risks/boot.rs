@@ -5,10 +5,10 @@ use super::{
     running::Running,
 };
 use crate::{holders::filesystem_of, loads::before_now, scan::time_of};
+use node_disk::file_names::matching;
 use node_system::{
     crontabs,
     facts::{Facts, filesystems::Filesystem, mounts},
-    inventory,
     managers::systemd::UnitState,
     services::uptime,
 };
@@ -84,7 +84,7 @@ impl Boot {
                 && unit.triggered_by.is_empty()
                 && !of_units.any(|it| Path::new(it).starts_with(name))
                 && !self.scripts.iter().any(|it| it.1.contains("mkdir") && it.1.contains(&path))
-                && !text_of(TMPFILES.into_iter().flat_map(inventory::paths)).contains(&path)
+                && !text_of(TMPFILES.into_iter().flat_map(matching)).contains(&path)
         })?;
         Some(BootGap::RunFolder { name: name.to_owned() })
     }

@@ -373,3 +373,25 @@ fn edit_of_root_in_the_folder_of_a_user_only_returns_to_the_same_file() {
     );
     assert_eq!(restore::all(&folder.store, &[undo.reversed()]).0, 0);
 }
+
+#[test]
+fn file_with_any_name_is_recorded_and_restored() {
+    const NAMES: &str = r#"latin=$(printf 'caf\351'); odd='my shop,1'"#;
+    const TREE: &str =
+        "find . -printf '%p %m %l\\n' | sort | od -c; find . -type f | sort | xargs -d '\\n' cat";
+    let start = r#"mkdir "$latin.d"; for f in "$latin" "$odd" "$latin.d/$latin"; do echo 'port 1' >"$f"; done; ln -s "$latin" link"#;
+    for mistake in [
+        r#"echo 'port 2' >"$latin""#,
+        r#"sed -i s/1/2/ "$odd" "$latin.d/$latin""#,
+        r#"rm "$latin.d/$latin""#,
+        r#"chmod 600 "$latin""#,
+        r#"ln -sf "$odd" link"#,
+    ] {
+        let mut folder = Folder::new(&format!("{NAMES}; {start}"));
+        let (good, at) = (folder.shell(TREE), folder.moment());
+        folder.work(&format!("{NAMES}; {mistake}"));
+        assert_ne!(folder.shell(TREE), good);
+        assert_eq!(restore::all(&folder.store, &folder.undo_to(at)).1, None);
+        assert_eq!(folder.shell(TREE), good, "{mistake}");
+    }
+}

@@ -2,6 +2,7 @@
 
 use super::file_content::Searches;
 use crate::checks::result::CheckRun;
+use node_disk::file_names::{Hidden, expand};
 use node_system::{
     account,
     facts::{Facts, FileFacts},
@@ -78,20 +79,13 @@ pub(super) fn matching(pattern: &str) -> Result<Vec<(PathBuf, Metadata)>, String
         Ok(found) => return Ok(vec![(pattern.into(), found)]),
         Err(error) => error,
     };
-    let as_in_a_shell =
-        glob::MatchOptions { require_literal_leading_dot: true, ..glob::MatchOptions::new() };
-    match glob::glob_with(pattern, as_in_a_shell) {
-        Ok(paths) if pattern.contains(['*', '?', '[']) => {
-            // A file can disappear meanwhile.
-            let paths: Vec<PathBuf> =
-                paths.collect::<Result<_, _>>().map_err(|error| error.to_string())?;
-            Ok(paths
-                .into_iter()
-                .filter_map(|path| fs::metadata(&path).ok().map(|found| (path, found)))
-                .collect())
-        }
-        Ok(_) | Err(_) => Err(node_system::facts::places::why(Path::new(pattern), &error)),
+    if !pattern.contains(['*', '?', '[']) || glob::Pattern::new(pattern).is_err() {
+        return Err(node_system::facts::places::why(Path::new(pattern), &error));
     }
+    let paths: Result<Vec<_>, _> = expand(pattern, Hidden::Skipped).into_iter().collect();
+    // A file can disappear meanwhile.
+    let paths = paths.map_err(|error| error.to_string())?.into_iter();
+    Ok(paths.filter_map(|path| fs::metadata(&path).ok().map(|found| (path, found))).collect())
 }
 
 fn judge_newest(probe: &FileSpec, path: &Path, found: FileFacts) -> CheckRun {

@@ -1,8 +1,8 @@
 //! Recognizes the page that comes with a web server. A site shows it, with a good status, when it has lost its root.
 
 use super::site_visit::title_of;
-use node_disk::blocking::run_blocking;
-use node_system::{facts::installed, inventory};
+use node_disk::{blocking::run_blocking, file_names::matching};
+use node_system::facts::installed;
 use std::fs;
 
 /// The latest title of a site, and whether it is that of such a page.
@@ -25,7 +25,7 @@ impl Placeholder {
 fn is_shipped(server: &str, title: &str) -> bool {
     ["", "*/"].iter().any(|below| {
         let pattern = format!("/usr/share/{}/{below}index.html", glob::Pattern::escape(server));
-        inventory::paths(&pattern).any(|path| {
+        matching(&pattern).any(|path| {
             fs::read(&path).is_ok_and(|page| title_of(&page) == title)
                 && installed::is_as_shipped(&path.to_string_lossy())
         })

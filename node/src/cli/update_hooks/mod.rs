@@ -123,7 +123,8 @@ fn run_again(updater: &str, left_out: &[String]) -> io::Result<()> {
         "--property=ExecStartPre=-/usr/bin/hearten hold hook automatic-update".to_owned(),
         "--property=KillMode=process".to_owned(),
     ]);
-    let inherited = std::env::vars()
+    let inherited = std::env::vars_os()
+        .filter_map(|(key, value)| Some((key.into_string().ok()?, value.into_string().ok()?)))
         .filter(|(key, _)| key == "APT_CONFIG" || key.to_lowercase().ends_with("_proxy"));
     run.args(inherited.map(|(key, value)| format!("--setenv={key}={value}")));
     let status = run.arg("--").args(command.split_terminator('\0')).status()?;

@@ -1,7 +1,6 @@
 //! What a host knows about its machine. `hearten power add` compares that with the answers of a power switch.
 
-use crate::inventory::paths;
-use node_disk::blocking::run_blocking;
+use node_disk::{blocking::run_blocking, file_names::matching};
 use std::{collections::BTreeMap, fs, time::Duration};
 
 const VOLATILE_DISK: &str = "volatile_disk";
@@ -23,7 +22,7 @@ pub struct Machine {
 
 impl Machine {
     pub async fn read_controller() -> Option<String> {
-        let path = paths("/sys/class/ipmi/*/device/bmc/guid").next()?;
+        let path = matching("/sys/class/ipmi/*/device/bmc/guid").next()?;
         let reading = run_blocking(move || fs::read_to_string(path));
         match tokio::time::timeout(CONTROLLER_WITHIN, reading).await {
             Ok(Ok(Ok(guid))) => Some(guid.trim().to_owned()),
@@ -36,9 +35,9 @@ impl Machine {
 
     /// Reads the disks of this host.
     pub fn with_controller(controller: Option<String>) -> Self {
-        let mut models = paths("/sys/class/nvme/*/model").flat_map(fs::read_to_string);
+        let mut models = matching("/sys/class/nvme/*/model").flat_map(fs::read_to_string);
         let volatile_disk = models.find(|it| it.contains("Instance Storage"));
-        let disks = paths("/sys/class/block/xvd*").filter(|it| !it.join("partition").exists());
+        let disks = matching("/sys/class/block/xvd*").filter(|it| !it.join("partition").exists());
         Self {
             volatile_disk: volatile_disk.map(|it| it.trim().to_owned()),
             xen_disks: disks.filter_map(|it| Some(it.file_name()?.to_str()?.to_owned())).collect(),

@@ -17,6 +17,7 @@
 //! loses its parent, all before the first search. A script does this only on purpose, and an operator
 //! has signed the script.
 
+use node_disk::file_names::read_with_names;
 use procfs_core::FromRead;
 use rustix::{
     io::Errno,
@@ -242,7 +243,7 @@ pub fn cgroup_name(run: &str) -> String {
 }
 
 fn is_in_cgroup(pid: i32, name: &str) -> bool {
-    fs::read_to_string(format!("/proc/{pid}/cgroup")).is_ok_and(|paths| paths.contains(name))
+    read_with_names(format!("/proc/{pid}/cgroup")).is_ok_and(|paths| paths.contains(name))
 }
 
 fn read_stat(pid: i32) -> Option<Stat> {

@@ -3,6 +3,7 @@
 use super::members;
 use crate::facts::{owner::Owner, processes};
 use node_disk::blocking::run_blocking;
+use protocol::text::of_raw_bytes;
 use protocol_watch::DownBackend;
 use rustix::fs::{Mode, OFlags, ResolveFlags, open, openat2};
 use std::{
@@ -45,7 +46,9 @@ impl Proxy {
                 .metadata()
                 .ok()
                 .filter(|it| it.is_file() && (1..FILE_BYTES_MAX).contains(&it.len()))?;
-            io::read_to_string(File::open(path).ok()?.take(FILE_BYTES_MAX)).ok()
+            let mut bytes = Vec::new();
+            File::open(path).ok()?.take(FILE_BYTES_MAX).read_to_end(&mut bytes).ok()?;
+            Some(of_raw_bytes(&bytes))
         };
         let text = String::from_iter(values("-f").take(FILES_MAX).filter_map(read));
         let socket =

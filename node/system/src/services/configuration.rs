@@ -2,6 +2,9 @@
 //!
 //! It compares the time of the inode, because `mv` and `cp -p` keep that of the content.
 
+use crate::words::words;
+use node_disk::file_names::{matching, text_of};
+use protocol::text::of_raw_bytes;
 use std::{
     collections::BTreeSet,
     fs,
@@ -33,7 +36,7 @@ pub fn changed(
     patterns: &[String],
     since: SystemTime,
 ) -> Result<Vec<(PathBuf, fs::Metadata)>, String> {
-    let mut open: Vec<PathBuf> = patterns.iter().flat_map(|pattern| expanded(pattern)).collect();
+    let mut open: Vec<PathBuf> = patterns.iter().flat_map(|pattern| matching(pattern)).collect();
     let (mut visited, mut found) = (BTreeSet::new(), Vec::new());
     let is_new = |file: &fs::Metadata| changed_at(file) > since;
     while let Some(path) = open.pop() {
@@ -62,9 +65,9 @@ pub fn changed(
             open.extend(fs::read_dir(&path).map_err(failed)?.flatten().map(|entry| entry.path()));
         } else if file.is_file() && (1..=TEXT_BYTES_MAX).contains(&file.len()) {
             let bytes = fs::read(&path).map_err(failed)?;
-            let parent = path.parent().unwrap_or(Path::new("/"));
-            for name in included(&String::from_utf8_lossy(&bytes)) {
-                open.extend(expanded(&parent.join(name).to_string_lossy()));
+            let parent = glob::Pattern::escape(&text_of(path.parent().unwrap_or(Path::new("/"))));
+            for name in included(&of_raw_bytes(&bytes)) {
+                open.extend(matching(&text_of(Path::new(&parent).join(name))));
             }
         }
     }
@@ -76,18 +79,13 @@ pub fn changed_at(file: &fs::Metadata) -> SystemTime {
     SystemTime::UNIX_EPOCH + Duration::new(seconds, file.ctime_nsec().try_into().unwrap_or(0))
 }
 
-fn expanded(pattern: &str) -> Vec<PathBuf> {
-    glob::glob(pattern).into_iter().flatten().flatten().collect()
-}
-
 fn included(text: &str) -> impl Iterator<Item = &str> {
     let lines = text.lines().filter_map(|line| line.split('#').next());
     lines.flat_map(|line| line.split([';', '{', '}'])).filter_map(|directive| {
-        let mut words = directive
-            .split(|c: char| c.is_whitespace() || "=\"'".contains(c))
-            .filter(|word| !word.is_empty());
-        let key = words.next()?;
-        words.next().filter(|_| INCLUDES.iter().any(|known| key.eq_ignore_ascii_case(known)))
+        let is_gap = |c: char| c.is_whitespace() || c == '=';
+        let (key, rest) = directive.trim_start().split_once(is_gap)?;
+        let name = words(rest.trim_start_matches(is_gap)).into_iter().next();
+        name.filter(|_| INCLUDES.iter().any(|known| key.eq_ignore_ascii_case(known)))
     })
 }
 
@@ -105,14 +103,16 @@ mod tests {
             ("echo a >app/linked", Some("app/linked")),
             ("echo a >app/a.conf", Some("app/a.conf")),
             ("ln -s ../../app/other etc/sites/new", Some("etc/sites/new")),
+            ("echo a >'app/my site'", Some("app/my site")),
             ("rm etc/sites/linked", Some("etc/sites")),
         ] {
             let folder = tempfile::tempdir().unwrap();
             let root = folder.path().canonicalize().unwrap();
             let script = format!(
-                "mkdir -p etc/sites app; touch app/linked app/other app/a.conf etc/.main.swp
+                "mkdir -p etc/sites app; touch app/linked app/other app/a.conf 'app/my site' etc/.main.swp
                 ln -s ../../app/linked etc/sites; ln -s .. etc/sites/circle
                 echo \"http {{ include $PWD/app/*.conf; }} # include $PWD/app/other;\" >etc/main
+                echo \"Include '$PWD/app/my site'\" >>etc/main
                 touch loaded later; until [ later -nt loaded ]; do touch later; done; {edit}"
             );
             assert!(

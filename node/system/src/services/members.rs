@@ -1,6 +1,7 @@
 //! Finds the processes of a service through its cgroup, and their open files.
 
 use crate::facts::processes;
+use protocol::text::of_raw_bytes;
 use std::{
     fs,
     iter::successors,
@@ -100,10 +101,7 @@ fn below(folder: &Path) -> Vec<i32> {
 
 /// A file in the folder of a process. It is empty if the process has ended.
 pub fn text(proc: &Path, pid: i32, file: &str) -> String {
-    String::from_utf8_lossy(
-        &processes::read_virtual(&proc.join(format!("{pid}/{file}"))).unwrap_or_default(),
-    )
-    .into_owned()
+    of_raw_bytes(&processes::read_virtual(&proc.join(format!("{pid}/{file}"))).unwrap_or_default())
 }
 
 pub fn open_files(proc: &Path, pid: i32) -> impl Iterator<Item = PathBuf> {

@@ -1,6 +1,10 @@
 //! Reads the files of a configuration, and has the parts of a site that all servers share.
 
+pub(super) use crate::words::words;
+
 use crate::{facts::places::why, managers::systemd::activation::Target, safe_open};
+use node_disk::file_names::{Hidden, expand, path_of, text_of};
+use protocol::text::of_raw_bytes;
 use rustix::{
     fs::{Mode, OFlags, ResolveFlags, openat2},
     process::geteuid,
@@ -80,12 +84,6 @@ pub(super) fn backends<T: AsRef<str>>(arguments: &[T]) -> impl Iterator<Item = T
         !word.starts_with('/') || word.starts_with("/run/") || word.contains(".sock")
     });
     addresses.filter_map(Target::parse)
-}
-
-/// The words of a line, without quotes and without its comment.
-pub(super) fn words(line: &str) -> Vec<&str> {
-    let words = line.split_whitespace().take_while(|word| !word.starts_with('#'));
-    words.map(|word| word.trim_matches(['"', '\''])).collect()
 }
 
 /// Follows the links that root or the agent's user has made, such as those in `sites-enabled`. Any other
@@ -172,15 +170,18 @@ impl Files {
             ));
             return Vec::new();
         }
-        let root = self.root.clone();
+        // The server has written it into a text.
+        let (root, pattern) = (
+            self.root.clone(),
+            &path_of(&pattern.to_str().map_or_else(|| text_of(pattern), str::to_owned)),
+        );
         let pattern =
             if root.outside(pattern).is_dir() { pattern.join("*") } else { pattern.to_owned() };
-        let text = pattern.to_string_lossy();
-        let paths: Vec<PathBuf> = if text.contains(['*', '?', '[']) {
-            let options =
-                glob::MatchOptions { require_literal_leading_dot: true, ..Default::default() };
-            let all = glob::glob_with(&root.outside(&pattern).to_string_lossy(), options);
-            let all = all.into_iter().flatten().flatten().filter(|path| !path.is_dir());
+        let (text, outside) = (text_of(&pattern), root.outside(&pattern));
+        // The name of a file can have a wildcard too.
+        let paths: Vec<PathBuf> = if text.contains(['*', '?', '[']) && !outside.exists() {
+            let all = expand(&text_of(outside), Hidden::Skipped);
+            let all = all.into_iter().flatten().filter(|path| !path.is_dir());
             all.filter_map(|path| Some(Path::new("/").join(path.strip_prefix(&root.0).ok()?)))
                 .collect()
         } else {
@@ -196,7 +197,7 @@ impl Files {
             let mut bytes = Vec::new();
             self.paths.push(real.clone());
             match root.open(&real).and_then(|file| file.take(BYTES_MAX).read_to_end(&mut bytes)) {
-                Ok(_) => Some((path, String::from_utf8_lossy(&bytes).into_owned())),
+                Ok(_) => Some((path, of_raw_bytes(&bytes))),
                 Err(error) => {
                     self.complain(why(&path, &error));
                     None

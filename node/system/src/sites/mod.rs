@@ -31,6 +31,7 @@ use crate::{
         listeners::{UnitSockets, oldest_members},
         members,
     },
+    words::arguments_in,
 };
 pub use containers::is_starting;
 use files::{Files, Port, Root, WrittenSite};
@@ -260,7 +261,8 @@ impl Server {
 
     /// nginx keeps its arguments in its title.
     fn files(&self, root: &Root, command_line: &str) -> Vec<PathBuf> {
-        let words: Vec<&str> = command_line.split(['\0', ' ', '=']).collect();
+        let words =
+            Vec::from_iter(arguments_in(command_line).into_iter().flat_map(|it| it.splitn(2, '=')));
         let named = words
             .windows(2)
             .filter(|pair| self.options.contains(&pair[0]) && pair[1].starts_with('/'));

@@ -114,6 +114,13 @@ pub struct HostConfig {
     restart_policy: Option<RestartPolicy>,
 }
 
+/// Compose joins paths with commas. Among absolute paths, any other comma is part of a name.
+fn paths_in_label(list: &str) -> impl Iterator<Item = &str> {
+    let commas = list.match_indices(if list.starts_with('/') { ",/" } else { "," }).map(|it| it.0);
+    let mut start = 0;
+    commas.chain([list.len()]).map(move |end| &list[std::mem::replace(&mut start, end + 1)..end])
+}
+
 impl HostConfig {
     /// The fixed TCP addresses of the host that lead to the container.
     pub fn published(&self) -> Vec<SocketAddr> {
@@ -331,7 +338,7 @@ impl Details {
     pub fn compose_files(&self) -> impl Iterator<Item = &str> {
         let lists = ["config_files", "environment_file"]
             .map(|key| self.label(&format!("com.docker.compose.project.{key}")));
-        let all = lists.into_iter().flatten().flat_map(|list| list.split(','));
+        let all = lists.into_iter().flatten().flat_map(paths_in_label);
         all.filter(|it| it.starts_with('/') && !it.ends_with(IMAGE_OF_UNDO))
     }
 
@@ -351,7 +358,8 @@ impl Details {
         let folder = self.compose_folder().map(Path::new);
         // Earlier versions of Compose have written relative paths.
         let paths = |list: &str| {
-            let all = list.split(',').filter(|it| !it.is_empty() && !it.ends_with(IMAGE_OF_UNDO));
+            let all =
+                paths_in_label(list).filter(|it| !it.is_empty() && !it.ends_with(IMAGE_OF_UNDO));
             Vec::from_iter(all.map(|it| folder.unwrap_or(Path::new("")).join(it)))
         };
         let files = paths(of_compose("project.config_files")?);

@@ -7,6 +7,7 @@ use crate::{
     facts::Places,
     process::{self, RunOptions},
 };
+use node_disk::file_names::matching;
 use protocol::document::command::Command;
 use std::{path::Path, time::Duration};
 use tokio_util::sync::CancellationToken;
@@ -23,7 +24,7 @@ const START_WITHIN: Duration = Duration::from_secs(20);
 static STARTING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 
 pub(super) fn stands_in_for(socket: &Path) -> bool {
-    let has_containers = || glob::glob(RUNS).is_ok_and(|mut all| all.next().is_some());
+    let has_containers = || matching(RUNS).next().is_some();
     socket == Path::new(USUAL)
         && Path::new(ALIVE).exists()
         && !socket.exists()

@@ -2,7 +2,7 @@
 
 use super::{client::Systemd, error::SystemdError, unit::UnitState};
 use crate::facts::{Places, sockets};
-use node_disk::blocking::run_blocking;
+use node_disk::{blocking::run_blocking, file_names::read_with_names};
 use parking_lot::Mutex;
 use std::{
     collections::BTreeMap,
@@ -118,7 +118,7 @@ fn has_only_manager(Places { proc, systemd, .. }: &Places, path: &Path) -> bool 
         .filter_map(|it| it.file_name().to_str()?.parse().ok());
     let mut has_manager = false;
     for pid in pids.filter(|pid| sockets::is_held_by(proc, *pid, &[inode])) {
-        if fs::read_to_string(proc.join(format!("{pid}/comm")))
+        if read_with_names(proc.join(format!("{pid}/comm")))
             .is_ok_and(|name| name.trim() != "systemd")
         {
             let mut attendants = ATTENDANTS.lock();

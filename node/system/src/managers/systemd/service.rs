@@ -15,6 +15,7 @@ use crate::{
     managers::engines::quadlets,
     recording,
     services::{activity, data_space, databases, members},
+    words::paths_in,
 };
 use node_disk::blocking::run_blocking;
 use protocol::document::{command::Command, service_step::ServiceAction};
@@ -125,6 +126,31 @@ impl UnitInputs {
     }
 }
 
+/// The patterns of the files that only a start loads, and of those that a reload loads too. `paths` are among those.
+/// This call blocks.
+pub fn named_files(state: &UnitState, paths: &[String]) -> (Vec<String>, Vec<String>) {
+    let is_setting = |word: &&str| {
+        word.starts_with("/etc/")
+            || (word.starts_with('/')
+                && [".conf", ".cfg", ".ini", ".yml", ".yaml", ".toml", "Caddyfile"]
+                    .iter()
+                    .any(|end| word.ends_with(end)))
+    };
+    let arguments = state
+        .exec_start
+        .iter()
+        .flat_map(|command| &command.words)
+        .chain(&state.environment)
+        .flat_map(|line| paths_in(line));
+    let reloaded: Vec<String> =
+        arguments.filter(is_setting).map(glob::Pattern::escape).chain(paths.to_vec()).collect();
+    let mut of_unit = Vec::from_iter(state.files().cloned());
+    // Generators write their files again for each `daemon-reload`.
+    of_unit.retain(|path| !path.starts_with("/run/"));
+    of_unit.extend(state.environment_files().map(str::to_owned));
+    (of_unit, reloaded)
+}
+
 /// Why the job of a step has not succeeded yet.
 #[derive(Debug)]
 pub enum Unfinished {
@@ -215,31 +241,6 @@ impl UnitService {
         let found = super::relations::of(self.host.systemd(), &self.state).await?;
         self.companions = found.companions;
         Ok(found.rival)
-    }
-
-    /// The patterns of the files that only a start loads, and of those that a reload loads too. `paths` are among those.
-    pub fn named_files(&self, paths: &[String]) -> (Vec<String>, Vec<String>) {
-        let state = &self.state;
-        let is_setting = |word: &&str| {
-            word.starts_with("/etc/")
-                || (word.starts_with('/')
-                    && [".conf", ".cfg", ".ini", ".yml", ".yaml", ".toml", "Caddyfile"]
-                        .iter()
-                        .any(|end| word.ends_with(end)))
-        };
-        let arguments = state
-            .exec_start
-            .iter()
-            .flat_map(|command| &command.words)
-            .chain(&state.environment)
-            .flat_map(|line| line.split([' ', '=', '"']));
-        let reloaded: Vec<String> =
-            arguments.filter(is_setting).map(glob::Pattern::escape).chain(paths.to_vec()).collect();
-        let mut of_unit = Vec::from_iter(state.files().cloned());
-        // Generators write their files again for each `daemon-reload`.
-        of_unit.retain(|path| !path.starts_with("/run/"));
-        of_unit.extend(state.environment_files().map(str::to_owned));
-        (of_unit, reloaded)
     }
 
     /// Starts it if it has ended, and restarts it otherwise.

@@ -4,7 +4,7 @@ use crate::facts::{
     Facts,
     processes::{self, Process},
 };
-use node_disk::blocking::run_blocking;
+use node_disk::{blocking::run_blocking, file_names::read_with_names};
 use std::{fs, path::Path, time::Duration};
 
 /// A script that has begun earlier is rather a server, or a loop.
@@ -63,7 +63,7 @@ fn script_that_stops(proc: &Path, process: &Process, unit: &str) -> Option<Strin
     let file = path.map(|it| proc.join(format!("{}/cwd", process.pid)).join(it));
     let is_small =
         |it: &_| fs::metadata(it).is_ok_and(|it| it.is_file() && it.len() <= SCRIPT_BYTES_MAX);
-    let text = file.filter(is_small).and_then(|it| fs::read_to_string(it).ok());
+    let text = file.filter(is_small).and_then(|it| read_with_names(it).ok());
     match path.filter(|_| text.is_some_and(|it| is_run(&it) && has_stop(&it, unit))) {
         Some(path) => Some(path.to_owned()),
         None => has_stop(&process.command, unit).then(|| format!("a command of {}", process.name)),
