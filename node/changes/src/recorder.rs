@@ -227,6 +227,7 @@ impl Recorder {
             history.scanned_at = history.scanned_at.max(last_scan);
         }
         if self.saved_at == Timestamp::default() {
+            history.read_again(|hash| store.has_damaged_copy(hash));
             history.touches.append(&mut self.touches.all);
             self.touches.all = std::mem::take(&mut history.touches);
         }
@@ -285,7 +286,7 @@ impl Recorder {
         }
         let loads = self.services.values().flat_map(|it| it.loads().iter().rev().take(2));
         history.prune(&Vec::from_iter(loads.copied()), now);
-        copies.error
+        copies.finish()
     }
 
     fn save(&self, store: &Store, history: &History) -> io::Result<()> {

@@ -326,13 +326,19 @@ fn removal(path: &str) -> Sighting {
 pub(super) struct Copies<'a> {
     store: &'a Store,
     room: u64,
+    written: Vec<PathBuf>,
     /// After it, nothing else is written, and the next scan tries again.
     pub(super) error: Option<io::Error>,
 }
 
 impl<'a> Copies<'a> {
     pub(super) fn new(store: &'a Store) -> Self {
-        Self { store, room: store.room(), error: None }
+        Self { store, room: store.room(), written: Vec::new(), error: None }
+    }
+
+    /// Call it before the history is saved, which names the copies.
+    pub(super) fn finish(self) -> Option<io::Error> {
+        self.error.or_else(|| self.store.sync_copies(&self.written).err())
     }
 
     /// Returns whether it fits.
@@ -340,7 +346,7 @@ impl<'a> Copies<'a> {
         if self.error.is_some() {
             return true;
         }
-        self.store.add_copy(bytes, &mut self.room).unwrap_or_else(|error| {
+        self.store.add_copy(bytes, &mut self.room, &mut self.written).unwrap_or_else(|error| {
             self.error = Some(error);
             true
         })

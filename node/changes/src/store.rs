@@ -31,6 +31,9 @@ pub(super) const REPLACING: &str = "replacing.json";
 pub(super) const USELESS: &str = "useless.json";
 pub(super) const OWNERS: &str = "owners.json";
 
+/// A sync of the whole file system also waits for the data of other programs.
+const SYNCED_SINGLY_MAX: usize = 32;
+
 const VERSION: u32 = 1;
 
 /// The rest of 64 MiB is for the new history while it is written, and for the next undo.
@@ -144,8 +147,28 @@ impl Store {
         fs::read(self.copy_path(hash)?).ok().filter(|bytes| hash_of(bytes) == hash)
     }
 
-    /// Returns `false` if it doesn't fit into `room`. The hash shows a copy that a power failure has cut.
-    pub(super) fn add_copy(&self, bytes: &[u8], room: &mut u64) -> io::Result<bool> {
+    /// As after a power failure. A file that needs no copy has none.
+    pub(super) fn has_damaged_copy(&self, hash: &str) -> bool {
+        self.copy_path(hash).is_some_and(|it| it.exists()) && self.copy(hash).is_none()
+    }
+
+    /// Returns when these copies are on the disk.
+    pub(super) fn sync_copies(&self, written: &[PathBuf]) -> io::Result<()> {
+        let Some(folder) = written.first().and_then(|it| it.parent()) else { return Ok(()) };
+        if written.len() > SYNCED_SINGLY_MAX {
+            return Ok(rustix::fs::syncfs(fs::File::open(folder)?)?);
+        }
+        let mut all = written.iter().map(PathBuf::as_path).chain([folder]);
+        all.try_for_each(|it| fs::File::open(it)?.sync_all())
+    }
+
+    /// Returns `false` if it doesn't fit into `room`. `written` gets the file of a new copy.
+    pub(super) fn add_copy(
+        &self,
+        bytes: &[u8],
+        room: &mut u64,
+        written: &mut Vec<PathBuf>,
+    ) -> io::Result<bool> {
         let hash = hash_of(bytes);
         let Some(path) = self.copy_path(&hash).filter(|_| self.copy(&hash).is_none()) else {
             return Ok(true);
@@ -154,8 +177,13 @@ impl Store {
         let Some(left) = room.checked_sub(size) else { return Ok(false) };
         *room = left;
         create(&self.0.join("copies"))?;
-        let mut file =
-            fs::File::options().write(true).create(true).truncate(true).mode(PRIVATE).open(path)?;
+        let mut file = fs::File::options()
+            .write(true)
+            .create(true)
+            .truncate(true)
+            .mode(PRIVATE)
+            .open(&path)?;
+        written.push(path);
         file.write_all(bytes).map(|()| true)
     }
 

@@ -96,6 +96,15 @@ impl History {
         self.entries.get(subject).is_some_and(|entry| entry.stamp == stamp)
     }
 
+    /// The next scan reads each file whose current version has one of these hashes.
+    pub fn read_again(&mut self, is_meant: impl Fn(&str) -> bool) {
+        for entry in self.entries.values_mut() {
+            let current = entry.versions.last().and_then(|it| it.state.as_ref());
+            entry.stamp =
+                if current.is_some_and(|it| is_meant(&it.content)) { 0 } else { entry.stamp };
+        }
+    }
+
     /// The things of which the current version has no copy, for lack of space.
     pub fn without_space(&self) -> impl Iterator<Item = &Subject> {
         self.entries.iter().filter(|(_, entry)| entry.lacks_space).map(|(subject, _)| subject)

@@ -395,3 +395,13 @@ fn file_with_any_name_is_recorded_and_restored() {
         assert_eq!(folder.shell(TREE), good, "{mistake}");
     }
 }
+
+#[test]
+fn copy_that_a_power_failure_has_emptied_is_made_again() {
+    let mut folder = Folder::new("echo 'port 1' >shop");
+    let hash = folder.state("shop").unwrap().content;
+    fs::write(folder.top.join("changes/copies").join(&hash), "").unwrap();
+    folder.recorder = Recorder::open(&folder.store, &format!("{}/etc", folder.top.display()));
+    folder.work(":");
+    assert_eq!(folder.store.copy(&hash).unwrap(), b"port 1\n");
+}
