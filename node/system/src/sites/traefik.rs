@@ -15,7 +15,8 @@ use std::{
     sync::LazyLock,
 };
 
-const USUAL_FILES: [&str; 2] = ["/etc/traefik/traefik", "/traefik"];
+const USUAL_FILES: [&str; 3] = ["/etc/traefik/traefik", "/root/.config/traefik", "/traefik"];
+const FOLDERS_DEEP_MAX: usize = 8;
 const ENDINGS: [&str; 3] = ["toml", "yaml", "yml"];
 
 /// A matcher of a rule: whether it is negated, its name, and its arguments.
@@ -75,14 +76,21 @@ impl Settings {
     fn add_files(&mut self, files: &mut Files, pattern: &Path) {
         for (path, text) in files.read(pattern, 0) {
             let text = text.trim_start_matches('\u{feff}');
-            let ending = path.extension().map(|it| it.to_string_lossy().to_ascii_lowercase());
-            let parsed: Option<Value> = match ending.as_deref() {
-                Some("toml") => toml::from_str(text).ok(),
-                Some("yaml" | "yml") => serde_yaml_ng::from_str(text).ok(),
-                Some(_) | None => continue,
+            let parsed: Option<Value> = match &*ending_of(&path) {
+                "toml" => toml::from_str(text).ok(),
+                "yaml" | "yml" => serde_yaml_ng::from_str(text).ok(),
+                _ => continue,
             };
             match parsed {
-                Some(value) => self.add("", &value),
+                Some(value) => {
+                    let mut new = Self::default();
+                    new.add("", &value);
+                    // Of two routers with one name, the first one counts.
+                    for name in self.names("http.routers") {
+                        new.0.retain(|key, _| !key.starts_with(&format!("http.routers.{name}.")));
+                    }
+                    self.0.extend(new.0);
+                }
                 None => files.complain(format!(
                     "{} is left out: it is a template, or its syntax is not valid",
                     path.display()
@@ -91,27 +99,45 @@ impl Settings {
         }
     }
 
+    /// Traefik also reads the folders below, and hidden files. It follows no link to a folder.
+    fn add_folder(&mut self, files: &mut Files, folder: &Path, depth: usize) {
+        let entries = std::fs::read_dir(files.root.outside(folder)).into_iter().flatten().flatten();
+        for (name, entry) in BTreeMap::from_iter(entries.map(|it| (it.file_name(), it))) {
+            let path = folder.join(name);
+            if entry.file_type().is_ok_and(|it| it.is_dir()) && depth < FOLDERS_DEEP_MAX {
+                self.add_folder(files, &path, depth + 1);
+            } else if ENDINGS.contains(&&*ending_of(&path)) && !entry.path().is_dir() {
+                self.add_files(files, &path);
+            }
+        }
+    }
+
+    /// Traefik takes one source, and ignores the others: its file, else its arguments, else its variables.
     fn of_server(files: &mut Files, own: &Entry) -> Self {
-        let ((variables, command), mut all) =
-            (own.details.environment_and_command(), Self::default());
+        let (variables, command) = own.details.environment_and_command();
+        let [mut of_file, mut of_arguments, mut of_variables] = <[Self; 3]>::default();
         for (key, value) in
             variables.iter().filter_map(|it| it.strip_prefix("TRAEFIK_")?.split_once('='))
         {
-            all.add(&key.to_lowercase().replace('_', "."), &value.into());
+            of_variables.add(&key.to_lowercase().replace('_', "."), &value.into());
         }
         let mut words = command.iter().flat_map(|it| it.split_whitespace()).peekable();
         while let Some(word) = words.next() {
             let Some(option) = word.strip_prefix("--") else { continue };
             let apart = || (option, words.next_if(|it| !it.starts_with('-')).unwrap_or("true"));
             let (key, value) = option.split_once('=').unwrap_or_else(apart);
-            all.add(&key.to_lowercase(), &value.into());
+            of_arguments.add(&key.to_lowercase(), &value.into());
         }
         let usual = USUAL_FILES.iter().flat_map(|stem| ENDINGS.map(|it| format!("{stem}.{it}")));
-        let mut paths = all.get("configfile").map(str::to_owned).into_iter().chain(usual);
-        if let Some(path) = paths.find(|it| files.root.outside(Path::new(it)).exists()) {
-            all.add_files(files, Path::new(&path));
+        let mut paths = of_arguments.get("configfile").map(str::to_owned).into_iter().chain(usual);
+        match paths.find(|it| files.root.outside(Path::new(it)).exists()) {
+            Some(path) => {
+                of_file.add_files(files, Path::new(&path));
+                of_file
+            }
+            None if of_arguments.0.is_empty() => of_variables,
+            None => of_arguments,
         }
-        all
     }
 
     /// The ports of a router. A name that no entry point has may be a typo, so the site is then asked as usual.
@@ -165,6 +191,10 @@ impl Settings {
     }
 }
 
+fn ending_of(path: &Path) -> String {
+    path.extension().unwrap_or_default().to_string_lossy().to_ascii_lowercase()
+}
+
 /// The names whose first page matches a rule. `None` stands for any name.
 fn names_in(rule: &str) -> Result<Vec<Option<String>>, &'static str> {
     let (mut names, mut why) = (Vec::new(), "its rule is not known");
@@ -175,12 +205,12 @@ fn names_in(rule: &str) -> Result<Vec<Option<String>>, &'static str> {
         let (mut hosts, mut is_root, mut obstacle) = (Vec::new(), false, None);
         for found in MATCHER.captures_iter(part).filter(|it| it[1].is_empty()) {
             let values = found[3].split(',').map(|it| it.trim_matches([' ', '`', '"']).to_owned());
-            match (&found[2], Vec::from_iter(values)) {
-                ("Host", values) => hosts.extend(values.iter().map(|it| host_name(it))),
-                ("Path" | "PathPrefix", values) if values.iter().any(|it| it == "/") => {
+            match (&*found[2].to_ascii_lowercase(), Vec::from_iter(values)) {
+                ("host", values) => hosts.extend(values.iter().map(|it| host_name(it))),
+                ("path" | "pathprefix", values) if values.iter().any(|it| it == "/") => {
                     is_root = true
                 }
-                ("HostRegexp", _) => obstacle = Some(NO_SINGLE_NAME),
+                ("hostregexp", _) => obstacle = Some(NO_SINGLE_NAME),
                 _ => obstacle = Some("its rule doesn't cover the first page"),
             }
         }
@@ -201,11 +231,11 @@ pub(super) fn read(
     has_answered: &dyn Fn(&WrittenSite) -> bool,
 ) -> Vec<WrittenSite> {
     let (server, mut dynamic) = (Settings::of_server(files, own), Settings::default());
-    for path in ["filename", "directory"]
-        .iter()
-        .filter_map(|it| server.get(&format!("providers.file.{it}")))
-    {
-        dynamic.add_files(files, &Path::new("/").join(path));
+    let path = |key: &str| Some(Path::new("/").join(server.get(&format!("providers.file.{key}"))?));
+    if let Some(folder) = path("directory") {
+        dynamic.add_folder(files, &folder, 0);
+    } else if let Some(file) = path("filename") {
+        dynamic.add_files(files, &file);
     }
     let mut sites = dynamic.sites(&server, files, |service| {
         let key = format!("http.services.{}.loadbalancer.servers.url", service.to_lowercase());
@@ -287,6 +317,7 @@ mod tests {
             ),
             ("Host(`a.example`) && PathPrefix(`/api`) || Host(`api.example`)", Some("api.example")),
             ("PathPrefix(`/`)", Some("*")),
+            ("host(`a.example`) && Pathprefix(`/`)", Some("a.example")),
             ("Host(`a.example`) && (PathPrefix(`/api`) || PathPrefix(`/ui`))", None),
             ("HostRegexp(`(a|b).example`)", None),
             ("", None),
@@ -296,6 +327,30 @@ mod tests {
             });
             assert_eq!(names.ok().as_deref(), expected, "{rule}");
         }
+    }
+
+    #[test]
+    fn file_replaces_the_arguments_and_its_folder_is_read_to_the_bottom() {
+        let root = tempfile::tempdir().unwrap();
+        let router = |name: &str, host: &str| {
+            format!("http: {{routers: {{{name}: {{rule: 'Host(`{host}`)'}}}}}}")
+        };
+        std::fs::create_dir_all(root.path().join("routes/more")).unwrap();
+        for (name, text) in [
+            ("traefik.yml", "providers: {file: {directory: /routes}}".to_owned()),
+            ("routes/a.yml", router("a", "first.example")),
+            ("routes/more/.b.YAML", router("b", "deep.example")),
+            ("routes/z.yml", router("a", "second.example")),
+        ] {
+            std::fs::write(root.path().join(name), text).unwrap();
+        }
+        let arguments = ("Config>Cmd", json!(["--entrypoints.web.address=:8080"]));
+        let all = containers(&[service("shop", "traefik", "172.18.0.2", &[arguments])]);
+        let mut files = Files { root: Root(root.path().to_owned()), ..Files::default() };
+        let sites = read(&mut files, all.named("shop-traefik-1").unwrap(), &all, &|_| false);
+        let urls =
+            Vec::from_iter(sites.iter().map(|it| it.ports[0].url(it.name.as_ref().unwrap())));
+        assert_eq!(urls, ["http://first.example", "http://deep.example"]);
     }
 
     #[test]
