@@ -117,6 +117,8 @@ numbered! {
     pub struct SurveyRequest {
         /// The host also examines the services that it doesn't watch yet.
         1 => is_for_discovery: bool, since WaysBack;
+        /// The host first runs the checks of this revision, and records its files.
+        2 => protects: Option<u64>, since OneVerdict;
     }
 }
 

@@ -182,6 +182,8 @@ pub enum Request {
     InviteEverywhere { code: String },
     /// Keeps the result of a drill for the web pages.
     KeepDrill { report: protocol::drill_report::DrillReport },
+    /// Waits until the hosts have run the checks of a revision, and have recorded their files. Names those that have not.
+    Protect { revision: u64 },
     #[serde(untagged)]
     Query(Query),
 }
@@ -204,6 +206,7 @@ impl Request {
                 | Self::Audit { .. }
                 | Self::VerifyAudit
                 | Self::Discover { .. }
+                | Self::Protect { .. }
                 | Self::RepairAudit
         );
         if let Self::Upgrade { request, .. } = self {

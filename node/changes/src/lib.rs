@@ -103,7 +103,10 @@ use investigation::Investigation;
 use lookup::Lookup;
 use node_disk::{blocking::run_blocking, file_names::path_of};
 use node_system::{
-    facts::{FRESH, Facts, service_memory::wall_clock},
+    facts::{
+        FRESH, Facts,
+        service_memory::{uptime, wall_clock},
+    },
     managers::engines,
     secrets::{Mask, passwords::KnownPasswords},
 };
@@ -136,6 +139,8 @@ pub struct Changes {
     recorder: Arc<tokio::sync::Mutex<Recorder>>,
     texts: tokio::sync::Mutex<HostTexts>,
     incidents: Mutex<Incidents>,
+    /// A scan works on a copy of the services, so scans take turns.
+    recording: tokio::sync::Mutex<()>,
     /// Held while the incidents are written.
     saving: Arc<tokio::sync::Mutex<()>>,
     /// A copy of those in the recorder, because neither a check nor a start may wait for a scan.
@@ -161,6 +166,7 @@ impl Changes {
             known_services: recorder.services.clone().into(),
             recorder: Arc::new(recorder.into()),
             incidents: Mutex::new(store.load(INCIDENTS)),
+            recording: tokio::sync::Mutex::default(),
             saving: Arc::default(),
             store,
             private,
@@ -174,8 +180,28 @@ impl Changes {
 
     /// Looks for changes. A host on which no service is watched records none.
     pub async fn record(&self, facts: &Facts) -> Result<(), String> {
+        let _turn = self.recording.lock().await;
         self.scan(facts, false).await?;
         self.save_incidents().await
+    }
+
+    /// Like [`Self::record`], but it waits for a service that has only just started or reloaded. Fails unless all is on the disk.
+    pub async fn record_all(&self, facts: &Facts) -> Result<(), String> {
+        let (_, loaded) = facts.services().latest_loads(None);
+        tokio::time::sleep((loaded + loads::RUNS_FOR).saturating_sub(uptime())).await;
+        self.record(facts).await?;
+        match self.recorder.lock().await.has_warned {
+            true => Err("its files could not be recorded: see the log of its agent".to_owned()),
+            false => Ok(()),
+        }
+    }
+
+    /// After an undo has ended an incident, its latest findings are its cause.
+    pub fn confirm_cause(&self, incident: IncidentId) {
+        let mut incidents = self.incidents.lock();
+        if let Some(latest) = incidents.explanation(incident.0).filter(|it| !it.undo.is_empty()) {
+            incidents.confirm(incident.0, latest.diagnosis);
+        }
     }
 
     /// The best findings of an incident.

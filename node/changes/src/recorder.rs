@@ -41,7 +41,8 @@ pub(super) struct Recorder {
     unsaved: Texts,
     fingerprint: Option<u64>,
     scanned_at: Timestamp,
-    has_warned: bool,
+    /// The latest write has failed.
+    pub(super) has_warned: bool,
     /// The inner one is `None` without fanotify.
     watcher: std::sync::OnceLock<Option<Watcher>>,
     touches: Touches,

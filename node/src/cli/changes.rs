@@ -35,7 +35,7 @@ pub(super) fn run(data: &Path, options: &ChangesOptions) -> Result<(), Failure> 
     })?;
     let listing = listing.ok_or_else(|| {
         Failure::not_found(format!(
-            "{folder} has no record of changes: run this on a host, a minute after `hearten discover --apply`"
+            "{folder} has no record of changes: run this on a host, after `hearten discover --apply`"
         ))
     })?;
     let mut answer = json!(listing);

@@ -16,7 +16,7 @@ use node_api::{
     views::{
         FullMeshView, MeshView, PeerRow, SCHEMA,
         coverage::CoverageRow,
-        discovery::{DiscoveryRow, SAMPLE_MAX, UnwatchedRow},
+        discovery::{DiscoveryRow, ProtectionView, SAMPLE_MAX, UnwatchedRow},
         documents::RevisionRow,
         envelope::{read, rows},
         full_status::FullStatus,
@@ -138,8 +138,9 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
             + &about_new_versions(&versions)
             + &about_old_recipes(&renewal)),
     );
+    let protects = apply && !change.propose && !change.dry_run;
     if plan.sources.is_empty() {
-        return Ok(());
+        return if protects { await_protection(session) } else { Ok(()) };
     }
     if !applies {
         format::message("Nothing was changed. To sign these documents, add --apply.");
@@ -155,6 +156,22 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
         && let Some(note) = session.ask_for::<FullStatus>(Query::Status)?.outdated_incidents_note()
     {
         format::message(&table::wrapped(&note, "", "  "));
+    }
+    if protects { await_protection(session) } else { Ok(()) }
+}
+
+/// People try it out at once. The documents are signed either way, so a slow host only gets a warning.
+fn await_protection(session: &Session) -> Result<(), Failure> {
+    let revision = session.ask_for::<MeshView>(Query::Mesh)?.revision;
+    let ask = || session.ask_for::<ProtectionView>(Request::Protect { revision });
+    let late = match while_waiting("the first checks", ask) {
+        Ok(view) => {
+            view.unprotected.into_iter().map(|(host, why)| format!("{host}: {why}")).collect()
+        }
+        Err(failure) => vec![failure.message],
+    };
+    for line in late.iter().take(ROWS_MAX) {
+        format::message(&format!("warning: an edit may have no way back yet; {line}"));
     }
     Ok(())
 }

@@ -94,6 +94,7 @@ fn request(call: &Call, host: &Host, key: &SigningKey) -> Result<Request> {
             Request::Evidence { request: request.sign(key), part: None }
         }
         "Discover" => Request::Discover { programs: sample()? },
+        "Protect" => Request::Protect { revision: 0 },
         "RunCheck" => Request::RunCheck { name: sample()? },
         "RunCheckOn" => {
             let request = CheckRequest { mesh, check: sample()?, host: view.host, expires };

@@ -261,6 +261,7 @@ fn reach(agent: &Agent, request: &Request, own: &Scope) -> Option<Scope> {
         | Request::RecoverySurvey
         | Request::Recover { .. }
         | Request::PauseHost { .. }
+        | Request::Protect { .. }
         | Request::Discover { .. } => Some(Scope::MESH),
     }
 }

@@ -57,7 +57,7 @@ calls! {
         }
         Control: Request or Query {
             Group => Streams RunCheck TestNotifier Invite PauseJob ReportAlert Audit VerifyAudit
-                Diagnose Discover StepOutput CheckHistory InviteEverywhere KeepDrill,
+                Diagnose Discover StepOutput CheckHistory InviteEverywhere KeepDrill Protect,
             Owner => Leave RepairAudit Ledger RecoverySurvey Upgrade PauseHost,
             Operator(Viewer) => Evidence,
             Operator(Approver) => Order Propose RunCheckOn,
@@ -96,7 +96,7 @@ calls! {
             Recipients MeshAddress Streams Audit VerifyAudit Diagnose StepOutput CheckHistory
             Evidence Sources Past TrackRecord,
         Operator(Approver) => Order Propose RunCheckOn TestNotifier PauseJob ReportAlert KeepDrill,
-        Operator(Author) => Apply Discover,
+        Operator(Author) => Apply Discover Protect,
         Operator(Admin) => ChangeTrust ChangeOperators Invite InviteEverywhere,
         NoOne => Leave RepairAudit Ledger RecoverySurvey Recover Upgrade PauseHost RunCheck
             OwnHolds Settle UpdateTurn PauseQuietly PreviewUndo Undo Risks ChangePause Service OwnLog

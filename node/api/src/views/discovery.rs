@@ -16,6 +16,12 @@ use std::collections::BTreeMap;
 /// Standing recipes cover all hosts, so a larger mesh needs only a sample.
 pub const SAMPLE_MAX: usize = 1_024;
 
+/// The hosts that are not protected yet, each with the reason.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct ProtectionView {
+    pub unprotected: BTreeMap<Name, String>,
+}
+
 /// The hosts to ask.
 pub fn sample(ledger: &Ledger) -> Vec<(PeerId, &Member)> {
     let (running, others): (Vec<_>, Vec<_>) =

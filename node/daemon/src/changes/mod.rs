@@ -24,6 +24,8 @@ use crate::context::Daemon;
 use std::{sync::Arc, time::Duration};
 
 const SCAN_EVERY: Duration = Duration::from_secs(20);
+const FIRST_RUNS_WITHIN: Duration = Duration::from_secs(30);
+const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// Records the changes on this host, keeps the images and packages for an undo, and looks for risks.
 pub(crate) async fn keep_recording(daemon: Arc<Daemon>) {
@@ -46,6 +48,19 @@ pub(crate) async fn keep_recording(daemon: Arc<Daemon>) {
         Box::pin(packages),
     );
     daemon.shutdown.stop.run_until_cancelled(all).await;
+}
+
+/// Returns when each check of this revision has run, and the files of the services are recorded. A later edit then has a
+/// way back.
+pub(crate) async fn protect(daemon: &Daemon, revision: u64) -> Result<(), String> {
+    let has_run = async {
+        while !daemon.agent().has_run_checks_of(revision) {
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+    };
+    let has_run = tokio::time::timeout(FIRST_RUNS_WITHIN, has_run).await;
+    daemon.host.changes.record_all(&daemon.host.facts).await?;
+    has_run.map_err(|_elapsed| "some of its checks have not run yet".to_owned())
 }
 
 async fn scan(daemon: &Daemon) -> Result<(), String> {

@@ -78,4 +78,5 @@ pub(crate) async fn run(
     Restoration { daemon, undo, first, involved, check: Some(check) }
         .run(incident.to_string())
         .await
+        .inspect(|_| changes.confirm_cause(incident))
 }

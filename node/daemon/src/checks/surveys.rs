@@ -6,7 +6,7 @@ use node_api::{
     Failure,
     peer_fields::SurveyRequest,
     peer_messages::{PeerRequest, PeerResponse},
-    views::discovery::{UnwatchedRow, sample},
+    views::discovery::{ProtectionView, UnwatchedRow, sample},
 };
 use node_changes::coverage::{expected_coverage, recorded_coverage};
 use node_probes::survey::{self, Survey};
@@ -17,14 +17,22 @@ use protocol::{
         numbered::Numbered,
     },
 };
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 const DISCOVERY_WITHIN: Duration = Duration::from_secs(20);
+const PROTECTED_WITHIN: Duration = Duration::from_secs(60);
+/// For all hosts together.
+const ALL_WITHIN: Duration = Duration::from_secs(120);
 const STATUS_WAITS: Duration = Duration::from_secs(1);
 const HOSTS_AT_ONCE: usize = 64;
 
 pub(crate) async fn own(daemon: &Daemon, request: &SurveyRequest) -> Result<Survey, String> {
+    if let Some(revision) = request.protects {
+        return Box::pin(crate::changes::protect(daemon, revision))
+            .await
+            .map(|()| Survey::default());
+    }
     // One at a time, so that requests can't overload the host.
     let _turn = daemon.checks.discovery.survey_turn.lock().await;
     let checks: Vec<_> = {
@@ -57,8 +65,17 @@ pub(crate) async fn of_host(daemon: &Daemon, peer: PeerId) -> Result<Survey, Fai
 }
 
 async fn ask(daemon: &Daemon, peer: PeerId, request: SurveyRequest) -> Result<Survey, Failure> {
-    let request = request.limited_to(daemon.agent().ledger().format());
-    let within = if request.is_for_discovery { DISCOVERY_WITHIN } else { ANSWER_WITHIN };
+    let format = daemon.agent().ledger().format();
+    let (wanted, is_own) = (request.protects, peer == daemon.me);
+    let request = if is_own { request } else { request.limited_to(format) };
+    if request.protects != wanted {
+        return Err(Failure::unavailable("it can't be asked until all hosts are upgraded"));
+    }
+    let within = match request {
+        SurveyRequest { protects: Some(_), .. } => PROTECTED_WITHIN,
+        SurveyRequest { is_for_discovery: true, .. } => DISCOVERY_WITHIN,
+        SurveyRequest { .. } => ANSWER_WITHIN,
+    };
     if peer == daemon.me {
         return own(daemon, &request).await.map_err(Failure::unavailable);
     } else if daemon.agent().view().is_alive(peer) == Some(false) {
@@ -86,6 +103,27 @@ pub(crate) async fn for_status(daemon: &Arc<Daemon>) -> Vec<UnwatchedRow> {
 
 /// Of all hosts that answer. The inventory names the others.
 pub(crate) async fn for_discovery(daemon: &Daemon) -> Vec<(Name, Survey)> {
+    let all = ask_all(daemon, &SurveyRequest { is_for_discovery: true, protects: None }).await;
+    let answered = all.into_iter().filter_map(|(name, survey)| {
+        let survey = survey.inspect_err(|why| tracing::debug!(%name, %why, "no survey")).ok()?;
+        Some((name, survey))
+    });
+    answered.collect()
+}
+
+pub(crate) async fn protect_all(daemon: &Daemon, revision: u64) -> ProtectionView {
+    let request = SurveyRequest { is_for_discovery: false, protects: Some(revision) };
+    let failed = ask_all(daemon, &request)
+        .await
+        .into_iter()
+        .filter_map(|(name, it)| Some((name, it.err()?.message)));
+    ProtectionView { unprotected: failed.collect() }
+}
+
+async fn ask_all(
+    daemon: &Daemon,
+    request: &SurveyRequest,
+) -> BTreeMap<Name, Result<Survey, Failure>> {
     let hosts: Vec<_> = {
         let agent = daemon.agent();
         sample(agent.ledger())
@@ -94,12 +132,13 @@ pub(crate) async fn for_discovery(daemon: &Daemon) -> Vec<(Name, Survey)> {
             .map(|(peer, one)| (peer, one.info().name.clone()))
             .collect()
     };
+    let deadline = tokio::time::Instant::now() + ALL_WITHIN;
     let rows = stream::iter(hosts).map(|(peer, name)| async move {
-        let survey = ask(daemon, peer, SurveyRequest { is_for_discovery: true }).await;
-        let survey = survey.inspect_err(|why| tracing::debug!(%name, %why, "no survey"));
-        Vec::from_iter(survey.map(|survey| (name, survey)))
+        let answer = tokio::time::timeout_at(deadline, ask(daemon, peer, request.clone())).await;
+        (
+            name,
+            answer.unwrap_or_else(|_late| Err(Failure::unavailable("it has not answered in time"))),
+        )
     });
-    let mut rows: Vec<_> = rows.buffer_unordered(HOSTS_AT_ONCE).concat().await;
-    rows.sort_by(|one, other| one.0.cmp(&other.0));
-    rows
+    rows.buffer_unordered(HOSTS_AT_ONCE).collect().await
 }

@@ -160,6 +160,9 @@ pub(crate) fn carry_out(
                 views::coverage::add_surveys(&mut answer, &surveys);
                 Ok(answer)
             }
+            Request::Protect { revision } => queries::json(
+                &Box::pin(crate::checks::surveys::protect_all(daemon, revision)).await,
+            ),
             Request::PauseHost { pause } => crate::steps::local_pause::set(daemon, pause).await,
             Request::RunCheckOn { request } => manual_checks::run_anywhere(daemon, request).await,
             Request::StepOutput { incident } => {

@@ -195,7 +195,7 @@ impl ServiceMemory {
     }
 
     /// When a service that people would miss has last started, and when one has last started or reloaded.
-    pub(crate) fn latest_loads(&self, except: Option<&str>) -> (Duration, Duration) {
+    pub fn latest_loads(&self, except: Option<&str>) -> (Duration, Duration) {
         let stored = self.stored.lock();
         let wanted = stored
             .services

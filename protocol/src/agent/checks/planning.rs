@@ -7,8 +7,7 @@ use crate::{
     ledger::incident::Subject,
     record::Trigger,
     types::{
-        id::Name, incident_state::IncidentState, outcome::Outcome, service_health::ServiceHealth,
-        time::Now,
+        id::Name, incident_state::IncidentState, outcome::Outcome, time::Now, verdict::Verdict,
     },
 };
 
@@ -89,6 +88,16 @@ impl Agent {
         std::mem::replace(&mut self.viewpoints, (index, chosen)).1 != self.viewpoints.1
     }
 
+    /// Whether it has this revision or a later one, and each check of services and sites has run.
+    pub fn has_run_checks_of(&self, revision: u64) -> bool {
+        let mut of_recipes = self
+            .checks
+            .tracked
+            .values()
+            .filter(|it| it.check.items().is_some() || it.check.name.item().is_some());
+        self.checks_of.is_some_and(|it| it.0 >= revision) && of_recipes.all(|it| it.began.is_some())
+    }
+
     /// The checks and items that this host runs.
     pub fn own_checks(&self) -> impl Iterator<Item = &Name> {
         self.checks.tracked.keys()
@@ -99,11 +108,11 @@ impl Agent {
         self.checks.tracked.get(name).map(|tracked| &tracked.check)
     }
 
-    /// The checks of this host whose service serves.
+    /// The checks of this host whose service serves. One failed probe must not take a check out of a trial.
     pub fn passing_checks(&self) -> Vec<Name> {
         let passing = self.checks.tracked.iter().filter(|(_, tracked)| {
             let state = tracked.state.as_ref();
-            state.is_some_and(|it| ServiceHealth::is_proven_by(it.verdict, &tracked.details))
+            !tracked.details.is_absent && state.is_some_and(|it| it.verdict == Verdict::Pass)
         });
         passing.map(|(name, _)| name.clone()).collect()
     }

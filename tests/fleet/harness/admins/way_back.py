@@ -52,6 +52,20 @@ def versions(host):
     return set(re.findall(r":(700\d)", host.attempt(f"cat {SITE}; grep -rh proxy_pass /var/lib/hearten/changes/undone").stdout))
 
 
+@situation(hosts=["db-1"], seconds=100)
+def edit_right_after_setup(scene, host):
+    """The site is broken as soon as `discover --apply` returns. The good file must be on record by then."""
+    BACKEND.prepare(host)
+    wait_until(host, BACKEND.client)
+    scene.form_mesh()
+    host.run("hearten discover --apply")
+    scene.ready()
+    host.attempt(f"set +e; {BACKEND.script}")
+    host.run(re.search(APPROVAL, scene.reports(Unit(host, "nginx"), APPROVAL))[1])
+    if not happens(lambda: host.succeeds(f"{REPLACED} && {BACKEND.client}")):
+        raise Missed(f"the site has {versions(host)}")
+
+
 @situation(hosts=["db-1"], seconds=200)
 def undo_after_another_edit(scene, host):
     """The file is edited between the question and the approval, and again before the step."""
