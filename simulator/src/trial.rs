@@ -63,7 +63,7 @@ impl Player {
         let bundle = Bundle::new([0; 32], 1, sources);
         let documents =
             read_bundle(&bundle, &BTreeMap::new()).map_err(|problems| problems.to_string())?;
-        Ok(Self(Suite { sources: bundle.sources, documents, tests: Vec::new() }))
+        Ok(Self(Suite { sources: bundle.sources, documents, selection: None, tests: Vec::new() }))
     }
 
     /// Plays a test until it ends or `is_over`, and then reads the result.

@@ -6,7 +6,11 @@ use protocol::{
     types::id::{Labels, Name},
 };
 use serde::Serialize;
-use std::{collections::BTreeSet, fmt, rc::Rc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    rc::Rc,
+};
 use toml_edit::{InlineTable, Value};
 
 /// Leaves room for a number within the 63 bytes of a name.
@@ -71,6 +75,8 @@ pub(crate) struct Output {
     /// The hosts of all checks that run on a host.
     labels: Labels,
     names: BTreeSet<String>,
+    /// The latest number of each name. Thousands of jobs can run one program.
+    numbers: BTreeMap<String, usize>,
     /// Only `claim` hands these out.
     reserved: BTreeSet<String>,
     noted: BTreeSet<String>,
@@ -116,12 +122,14 @@ impl Output {
         }
         let base = Some(base.trim_start_matches(['.', '_', '-'])).filter(|base| !base.is_empty());
         let base = base.unwrap_or("check");
-        let (mut name, mut number) = (base.to_owned(), 1);
-        while self.reserved.contains(&name) || !self.names.insert(name.clone()) {
-            number += 1;
-            name = format!("{base}-{number}");
+        let number = self.numbers.entry(base.to_owned()).or_default();
+        loop {
+            *number += 1;
+            let name = if *number == 1 { base.to_owned() } else { format!("{base}-{number}") };
+            if !self.reserved.contains(&name) && self.names.insert(name.clone()) {
+                return name;
+            }
         }
-        name
     }
 
     pub(crate) fn reserve(&mut self, name: String) {

@@ -8,6 +8,7 @@
 mod assertions;
 pub(crate) mod events;
 pub(crate) mod output;
+mod selection;
 pub(crate) mod suite;
 pub(crate) mod to_scenario;
 pub(crate) mod verdict;
@@ -54,7 +55,12 @@ impl Suite {
             let files: Vec<&str> = sources.iter().map(|source| source.file.as_str()).collect();
             return Err(format!("{}: there is no [[test]] in it", files.join(", ")));
         }
-        Ok(Self { sources, documents, tests })
+        Ok(Self {
+            selection: selection::Selection::of(&sources, &documents),
+            sources,
+            documents,
+            tests,
+        })
     }
 
     /// Runs one test. Calls `progress` from time to time with the elapsed and the total virtual

@@ -1,5 +1,6 @@
 //! The documents that are tested, and their tests.
 
+use super::selection::Selection;
 use protocol::{
     document::{Document, bundle::Source, test::Test},
     types::document_key::DocumentKey,
@@ -11,6 +12,8 @@ use std::collections::BTreeMap;
 pub(crate) struct Suite {
     pub(crate) sources: Vec<Source>,
     pub(crate) documents: BTreeMap<DocumentKey, Document>,
+    /// Without it, each test gets all sources.
+    pub(crate) selection: Option<Selection>,
     /// The tests, in file order.
     pub(crate) tests: Vec<Test>,
 }

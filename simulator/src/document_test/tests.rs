@@ -322,3 +322,27 @@ fn given_state_stops_a_repair_only_if_the_check_knows_its_service() {
         assert!(!repairs("service = 'nginx'", state), "{state}");
     }
 }
+
+#[test]
+fn test_gets_the_checks_that_it_can_reach_and_no_others() {
+    let service = |name: &str, keys: &str| {
+        format!(
+            "[[check]]\nname = '{name}'\ncommand = 'true'\n{keys}\n[[runbook]]\nname = 'heal-{name}'\n\
+             on = {{ check = '{name}' }}\n[[runbook.step]]\nname = 'restart'\nrun = 'true'\n"
+        )
+    };
+    let text = [service("shop", "depends_on = ['db']"), service("db", ""), service("wiki", "")]
+        .concat()
+        + "[[test]]\nname = 't'\ngiven = [{ at = '5s', host = 'a', check = 'shop', says = 'fail' }]\n\
+           steps = [{ step = 'restart', helps = true }]\nexpect = [{ incident = 'resolved' }]";
+    let mut suite = Suite::of(vec![Source { file: "f.toml".to_owned(), text }]).unwrap();
+    let chosen = suite.selection.as_ref().unwrap().for_test(&suite.tests[0]).unwrap();
+    let has = |name: &str| chosen[0].text.contains(&format!("name = '{name}'"));
+    assert_eq!(
+        ["shop", "heal-shop", "db", "heal-db", "wiki", "heal-wiki"].map(has),
+        [true, true, true, true, false, false]
+    );
+    assert!(suite.play(&suite.tests[0], 1, |_, _| {}).holds());
+    suite.selection = None;
+    assert!(suite.play(&suite.tests[0], 1, |_, _| {}).holds());
+}

@@ -121,6 +121,7 @@ pub(crate) fn scenario(test: &Test, suite: &Suite, lasts: Duration) -> Scenario 
             action,
         })
     });
+    let sources = suite.selection.as_ref().and_then(|it| it.for_test(test));
     Scenario {
         name: test.name.clone(),
         path: test.file.to_string(),
@@ -130,7 +131,11 @@ pub(crate) fn scenario(test: &Test, suite: &Suite, lasts: Duration) -> Scenario 
         settle: Duration::ZERO,
         peers: order.iter().map(peer).collect(),
         runs_already: false,
-        documents: suite.sources.iter().cloned().chain(facts(&order, test, suite)).collect(),
+        documents: sources
+            .unwrap_or_else(|| suite.sources.clone())
+            .into_iter()
+            .chain(facts(&order, test, suite))
+            .collect(),
         agentless_hosts: Vec::new(),
         steps: steps.collect(),
         events: events.collect(),
