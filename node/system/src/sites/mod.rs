@@ -162,7 +162,13 @@ pub fn is_server(program: &str) -> bool {
     SERVERS.iter().any(|server| server.units.contains(&program))
 }
 
+/// Each run of each site asks, so even the look at the containers must be shared.
 pub async fn all(facts: &Facts) -> Found<Sites> {
+    let host = facts.clone();
+    facts.no_older_than(RECENT, async move { Box::pin(read(&host)).await }).await
+}
+
+async fn read(facts: &Facts) -> Result<Sites, String> {
     let has_systemd = facts.places().systemd.exists();
     let units = if has_systemd { facts.recent_unit_states().await } else { Ok(Vec::new()).into() };
     let (mut containers, proc) = (listing::all(facts, RECENT).await, facts.places().proc.clone());
@@ -170,38 +176,36 @@ pub async fn all(facts: &Facts) -> Found<Sites> {
         containers = listing::all(facts, FRESH).await;
     }
     let host = facts.clone();
-    facts
-        .recent(move || {
-            let mut found = Sites::default();
-            for state in units.as_ref().as_ref()? {
-                let name =
-                    state.name.strip_suffix(".service").and_then(|name| name.split('@').next());
-                let Some(server) =
-                    SERVERS.iter().find(|server| name.is_some_and(|it| server.units.contains(&it)))
-                else {
-                    continue;
-                };
-                let pids = oldest_members(&proc, &state.control_group);
-                let Some(first) = pids.first() else { continue };
-                let mut files = Files::default();
-                let command_line = members::text(&proc, *first, "cmdline");
-                let mut written = server.read_loaded(&mut files, &proc, *first, state.started());
-                if server.syntax == Syntax::Apache {
-                    host.shared::<apache_dump::Dumps>().correct(
-                        state,
-                        &command_line,
-                        &mut files,
-                        &mut written,
-                    );
-                }
-                let sockets = UnitSockets::of(&proc, &pids, false);
-                found.add((&state.name, None), written, &files, &Ports::Own(sockets));
+    let reading = node_disk::blocking::run_blocking(move || {
+        let mut found = Sites::default();
+        for state in units.as_ref().as_ref()? {
+            let name = state.name.strip_suffix(".service").and_then(|name| name.split('@').next());
+            let Some(server) =
+                SERVERS.iter().find(|server| name.is_some_and(|it| server.units.contains(&it)))
+            else {
+                continue;
+            };
+            let pids = oldest_members(&proc, &state.control_group);
+            let Some(first) = pids.first() else { continue };
+            let mut files = Files::default();
+            let command_line = members::text(&proc, *first, "cmdline");
+            let mut written = server.read_loaded(&mut files, &proc, *first, state.started());
+            if server.syntax == Syntax::Apache {
+                host.shared::<apache_dump::Dumps>().correct(
+                    state,
+                    &command_line,
+                    &mut files,
+                    &mut written,
+                );
             }
-            containers::add(&mut found, containers.as_ref().as_ref()?, &proc, host.services());
-            found.record_removals(&host);
-            Ok(found)
-        })
-        .await
+            let sockets = UnitSockets::of(&proc, &pids, false);
+            found.add((&state.name, None), written, &files, &Ports::Own(sockets));
+        }
+        containers::add(&mut found, containers.as_ref().as_ref()?, &proc, host.services());
+        found.record_removals(&host);
+        Ok(found)
+    });
+    reading.await.map_err(|error| error.to_string())?
 }
 
 /// Where a server can be reached from this host.
