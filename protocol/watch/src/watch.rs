@@ -41,7 +41,7 @@ use std::{
 /// Containers and instances of units come and go.
 const KEPT_MAX: usize = 8_192;
 /// Counts and times are stored this often, and twice soon after a load. So a crash of the agent makes no good load a suspect.
-const SAVE_EVERY: Duration = Duration::from_secs(900);
+const SAVE_EVERY: Duration = Duration::from_secs(1_800);
 const SAVE_AFTER_LOAD: Duration = Duration::from_secs(40);
 /// A sample of a site or of its server stands for this time.
 const CURRENT_FOR: Duration = Duration::from_secs(15);

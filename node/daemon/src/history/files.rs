@@ -1,4 +1,7 @@
 //! One compressed file for each check, in the folder `history`. Together they take at most 16 MiB.
+//!
+//! Rewriting them all is expensive. So the latest hours wait in a journal, which has one file for each save. The new
+//! versions of the files are written beside the folder, and one rename then takes them in place of the journal.
 
 use node_disk::durable_file::{self, PRIVATE};
 use protocol::{
@@ -8,9 +11,11 @@ use protocol::{
 use sha2::{Digest, Sha256};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs, io,
+    fs,
+    io::{self, Write},
+    os::unix::fs::OpenOptionsExt,
     path::{Path, PathBuf},
-    time::SystemTime,
+    time::{Duration, SystemTime},
 };
 
 const BLOCK_BYTES: usize = 4 << 10;
@@ -42,9 +47,91 @@ fn file_name(check: &Name) -> String {
     )
 }
 
+/// The endings of the folders beside `history`.
+const JOURNAL: &str = "journal";
+const UNFINISHED: &str = "new";
+const READY: &str = "ready";
+
+/// A rewrite of the files takes less time.
+const STALE_AFTER: Duration = Duration::from_secs(300);
+
+/// So many checks that have come and gone since the last rewrite get a file.
+const SHORT_LIVED_MAX: usize = 100;
+
+pub(super) type Histories = BTreeMap<Name, CheckHistory>;
+
+/// Without the file of an interrupted write.
+fn paths_in(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    if !folder.exists() {
+        return Ok(Vec::new());
+    }
+    let mut all: Vec<_> =
+        fs::read_dir(folder)?.map(|it| Ok(it?.path())).collect::<io::Result<_>>()?;
+    all.retain(|it| it.extension().is_none_or(|ending| ending != "tmp"));
+    Ok(all)
+}
+
+fn remove_folder(folder: &Path) -> io::Result<()> {
+    if folder.exists() { fs::remove_dir_all(folder) } else { Ok(()) }
+}
+
 impl Files {
     pub(super) fn of(data: &Path) -> Self {
         Self(data.join("history"))
+    }
+
+    fn beside(&self, ending: &str) -> PathBuf {
+        self.0.with_extension(ending)
+    }
+
+    /// Adds to the journal. The minutes must not be in the files yet.
+    pub(super) fn append(&self, minutes: &Histories) -> io::Result<()> {
+        self.finish()?;
+        let journal = self.beside(JOURNAL);
+        durable_file::create_private_dir(&journal)?;
+        let path = journal.join(format!("{:08}", fs::read_dir(&journal)?.count()));
+        let packed = zstd::bulk::compress(&durable_file::seal(minutes), 1)?;
+        durable_file::write_durably(&path, &packed, PRIVATE)
+    }
+
+    /// What an earlier agent has left in the journal, oldest first.
+    pub(super) fn replay(&self, mut add: impl FnMut(Histories)) -> io::Result<()> {
+        // After a rollback, a release without a journal has written later minutes, which these would push out.
+        let written = self.list()?.into_iter().map(|it| it.written).max();
+        for folder in [READY, JOURNAL].map(|it| self.beside(it)) {
+            if folder
+                .metadata()
+                .and_then(|it| it.modified())
+                .is_ok_and(|at| Some(at + STALE_AFTER) < written)
+            {
+                remove_folder(&folder)?;
+            }
+        }
+        self.finish()?;
+        for path in BTreeSet::from_iter(paths_in(&self.beside(JOURNAL))?) {
+            let bytes = zstd::decode_all(fs::File::open(&path)?).ok();
+            match bytes.and_then(|it| durable_file::unseal(&it)) {
+                Some(minutes) => add(minutes),
+                None => {
+                    tracing::warn!(path = %path.display(), "some minutes of the history are damaged")
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Moves complete new versions into the folder. They contain the journal, so that goes first.
+    fn finish(&self) -> io::Result<()> {
+        let ready = self.beside(READY);
+        if !ready.exists() {
+            return Ok(());
+        }
+        remove_folder(&self.beside(JOURNAL))?;
+        for path in paths_in(&ready)? {
+            fs::rename(&path, self.0.join(path.file_name().unwrap_or_default()))?;
+        }
+        fs::File::open(&self.0)?.sync_all()?;
+        fs::remove_dir(ready)
     }
 
     fn list(&self) -> io::Result<Vec<Entry>> {
@@ -91,6 +178,7 @@ impl Files {
         mut recent: BTreeMap<Name, CheckHistory>,
         mut visit: impl FnMut(CheckHistory),
     ) -> io::Result<()> {
+        self.finish()?;
         let own_file = check.map(file_name);
         for entry in self.list()? {
             let base = entry.name.rsplit_once('.').map_or("", |(base, _)| base);
@@ -107,15 +195,25 @@ impl Files {
         Ok(())
     }
 
-    /// Adds the recent minutes. After an error, `recent` has those that are not saved. `current` are the checks that this host runs.
+    /// Takes the recent minutes, which include the journal. After an error, `recent` has those that are not saved.
+    /// `current` are the checks that this host runs.
     pub(super) fn add(
         &self,
         recent: &mut BTreeMap<Name, CheckHistory>,
         current: &BTreeSet<Name>,
     ) -> io::Result<()> {
-        if !self.0.exists() {
-            durable_file::create_private_dir(&self.0)?;
-        }
+        self.finish()?;
+        let mut short_lived = 0..SHORT_LIVED_MAX;
+        recent.retain(|name, _| current.contains(name) || short_lived.next().is_some());
+        // What is left of a failed try may be all the room that the disk had.
+        self.rewrite(recent, current)
+            .or_else(|error| remove_folder(&self.beside(UNFINISHED)).and(Err(error)))
+    }
+
+    fn rewrite(&self, recent: &mut Histories, current: &BTreeSet<Name>) -> io::Result<()> {
+        let new = self.beside(UNFINISHED);
+        remove_folder(&new)?;
+        [&self.0, &new].into_iter().try_for_each(|it| durable_file::create_private_dir(it))?;
         let current: BTreeSet<String> = recent.keys().chain(current).map(file_name).collect();
         let (kept, mut former): (Vec<_>, Vec<_>) =
             self.list()?.into_iter().partition(|entry| current.contains(&entry.name));
@@ -132,23 +230,34 @@ impl Files {
         for entry in kept.iter().filter(|entry| entry.bytes > share) {
             self.read(&entry.name)?.map_or(Ok(()), |history| self.write(history, share))?;
         }
-        while let Some(newer) = recent.first_entry() {
-            let mut history = self
-                .read(&file_name(newer.key()))?
-                .unwrap_or_else(|| CheckHistory::new(newer.key().clone()));
-            history.merge(newer.get());
+        for (name, newer) in &*recent {
+            let mut history =
+                self.read(&file_name(name))?.unwrap_or_else(|| CheckHistory::new(name.clone()));
+            history.merge(newer);
             self.write(history, share)?;
-            newer.remove();
         }
-        Ok(())
+        // A sync of each file would write more than the files have.
+        rustix::fs::syncfs(fs::File::open(&new)?)?;
+        fs::rename(new, self.beside(READY))?;
+        recent.clear();
+        fs::File::open(self.0.parent().unwrap_or(&self.0))?.sync_all()?;
+        self.finish()
     }
 
     fn write(&self, mut history: CheckHistory, share: usize) -> io::Result<()> {
-        let path = self.0.join(file_name(history.name()));
+        let name = file_name(history.name());
+        let path = self.0.join(&name);
         loop {
             let packed = zstd::bulk::compress(&durable_file::seal(&history), 1)?;
             if packed.len() <= share {
-                return durable_file::write_durably(&path, &packed, PRIVATE);
+                let (mut options, new) = (fs::File::options(), self.beside(UNFINISHED).join(name));
+                return options
+                    .write(true)
+                    .create(true)
+                    .truncate(true)
+                    .mode(PRIVATE)
+                    .open(new)?
+                    .write_all(&packed);
             }
             if !history.drop_last_metric() {
                 tracing::warn!(check = %history.name(), "this host has too many checks to keep the history of this one");
@@ -162,7 +271,7 @@ impl Files {
 mod tests {
     use super::*;
     use protocol::types::{perfdata::Datum, time::Timestamp, verdict::Verdict};
-    use std::{os::unix::fs::MetadataExt, time::Duration};
+    use std::os::unix::fs::MetadataExt;
 
     const NOW: Timestamp = Timestamp::from_millis(1_795_219_200_000);
 
@@ -223,6 +332,40 @@ mod tests {
         );
         assert_eq!(kept.month, full.excerpt(Period::Month, NOW, &[], false).month);
         assert!((1..16).contains(&kept.metrics.len()), "{}", kept.metrics.len());
+    }
+
+    #[test]
+    fn minute_counts_once_wherever_the_agent_is_killed() {
+        let web = Name::parse("web").unwrap();
+        let minute = |number: u64| {
+            let (mut history, from) =
+                (CheckHistory::new(web.clone()), NOW.plus(Duration::from_mins(number)));
+            history.add_verdict(Verdict::Pass, from, from.plus(Duration::from_mins(1)));
+            Histories::from([(web.clone(), history)])
+        };
+        // The place of the new files when it dies, and whether the journal is still there.
+        for (place, has_journal) in [(UNFINISHED, true), (READY, true), (READY, false)] {
+            let folder = tempfile::tempdir().unwrap();
+            let files = Files::of(folder.path());
+            files.add(&mut minute(0), &BTreeSet::new()).unwrap();
+            let before = fs::read(files.0.join(file_name(&web))).unwrap();
+            files.append(&minute(1)).unwrap();
+            files.add(&mut minute(1), &BTreeSet::new()).unwrap();
+            if has_journal {
+                files.append(&minute(1)).unwrap();
+            }
+            fs::rename(&files.0, files.beside(place)).unwrap();
+            fs::create_dir(&files.0).unwrap();
+            fs::write(files.0.join(file_name(&web)), before).unwrap();
+
+            let mut recent = Histories::new();
+            files.replay(|it| recent.extend(it)).unwrap();
+            files.add(&mut recent, &BTreeSet::new()).unwrap();
+            let day = all(&files, None)[0]
+                .excerpt(Period::Day, NOW.plus(Duration::from_hours(1)), &[], false)
+                .day;
+            assert_eq!(day.pass_ms, 120_000, "{place} {has_journal}");
+        }
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Collects the results of checks in memory, and saves them regularly.
 
-use super::files::{CHECKS_MAX, Files};
+use super::files::{CHECKS_MAX, Files, Histories};
 use crate::storage::state_saver::StateSaver;
 use node_agent::shared_agent::SharedAgent;
 use node_disk::blocking::run_blocking;
@@ -22,6 +22,9 @@ use std::{
 /// A power failure loses at most this much.
 const SAVE_EVERY: Duration = Duration::from_secs(600);
 
+/// Only one of so many saves rewrites the files of the checks.
+const SAVES_PER_REWRITE: u32 = 18;
+
 /// The verdict of the latest run.
 #[derive(Debug, Clone, Copy)]
 struct Latest {
@@ -34,7 +37,9 @@ struct Latest {
 
 #[derive(Debug, Default)]
 struct Recent {
-    histories: BTreeMap<Name, CheckHistory>,
+    /// The minutes that are not on the disk, and those before them that are only in the journal.
+    histories: Histories,
+    journaled: Histories,
     latest: BTreeMap<Name, Latest>,
 }
 
@@ -43,6 +48,12 @@ pub(crate) struct Recorder {
     recent: Mutex<Recent>,
     /// Locked first. A reader would miss the minutes that are on their way to the disk.
     files: Mutex<Files>,
+}
+
+fn merge(older: &mut Histories, newer: Histories) {
+    for (name, history) in newer {
+        older.entry(name).and_modify(|it| it.merge(&history)).or_insert(history);
+    }
 }
 
 impl Recent {
@@ -69,7 +80,11 @@ impl Recent {
 
 impl Recorder {
     pub(crate) fn new(data: &Path) -> Arc<Self> {
-        Arc::new(Self { recent: Mutex::default(), files: Mutex::new(Files::of(data)) })
+        let (files, mut recent) = (Files::of(data), Recent::default());
+        if let Err(error) = files.replay(|minutes| merge(&mut recent.journaled, minutes)) {
+            tracing::warn!(%error, "the latest hours of the history of the checks can't be read");
+        }
+        Arc::new(Self { recent: Mutex::new(recent), files: Mutex::new(files) })
     }
 
     /// The time until the next run counts as `verdict`. `usual` are the learned ranges of the metrics.
@@ -105,43 +120,53 @@ impl Recorder {
     ) -> io::Result<()> {
         let (files, mut recent) = (self.files.lock(), self.recent.lock());
         recent.count_all(now);
-        let wanted = recent
-            .histories
-            .iter()
-            .filter(|(name, _)| check.is_none_or(|check| *name == check || name.base() == *check));
-        let wanted = wanted.map(|(name, history)| (name.clone(), history.clone())).collect();
+        let mut wanted = Histories::new();
+        for all in [&recent.journaled, &recent.histories] {
+            let own = all
+                .iter()
+                .filter(|(name, _)| check.is_none_or(|it| *name == it || name.base() == *it));
+            merge(
+                &mut wanted,
+                own.map(|(name, history)| (name.clone(), history.clone())).collect(),
+            );
+        }
         drop(recent);
         files.visit(check, wanted, visit)
     }
 
     /// `current` are the checks of this host. Some may not have run yet.
-    fn save(&self, now: Timestamp, mut current: BTreeSet<Name>) -> io::Result<()> {
+    fn save(&self, now: Timestamp, mut current: BTreeSet<Name>, rewrites: bool) -> io::Result<()> {
         let (files, mut recent) = (self.files.lock(), self.recent.lock());
         recent.count_all(now);
         current.extend(recent.latest.keys().cloned());
         let mut unsaved = std::mem::take(&mut recent.histories);
         drop(recent);
-        if unsaved.is_empty() {
-            return Ok(());
+        if let Err(error) = if unsaved.is_empty() { Ok(()) } else { files.append(&unsaved) } {
+            let mut recent = self.recent.lock();
+            merge(&mut unsaved, std::mem::take(&mut recent.histories));
+            recent.histories = unsaved;
+            return Err(error);
         }
-        let saved = files.add(&mut unsaved, &current);
-        let mut recent = self.recent.lock();
-        for (name, mut older) in unsaved {
-            recent.histories.get(&name).into_iter().for_each(|newer| older.merge(newer));
-            recent.histories.insert(name, older);
-        }
+        let mut journaled = std::mem::take(&mut self.recent.lock().journaled);
+        merge(&mut journaled, unsaved);
+        let is_due = rewrites && !journaled.is_empty();
+        let saved = if is_due { files.add(&mut journaled, &current) } else { Ok(()) };
+        self.recent.lock().journaled = journaled;
         saved
     }
 }
 
 /// Saves regularly, and once more when the agent stops.
 pub(crate) async fn keep(saver: StateSaver, agent: SharedAgent, recorder: Arc<Recorder>) {
-    loop {
+    // An agent that keeps crashing must not let the journal grow.
+    let first = if recorder.recent.lock().journaled.is_empty() { 1_u32 } else { 0 };
+    for number in first.. {
         let is_stopping =
             saver.stop.run_until_cancelled(saver.clock.tick(SAVE_EVERY)).await.is_none();
+        let rewrites = is_stopping || number.is_multiple_of(SAVES_PER_REWRITE);
         let (recorder, now) = (Arc::clone(&recorder), agent.log_now());
         let current = agent.lock().own_checks().take(CHECKS_MAX).cloned().collect();
-        if let Err(error) = run_blocking(move || recorder.save(now, current))
+        if let Err(error) = run_blocking(move || recorder.save(now, current, rewrites))
             .await
             .map_err(io::Error::other)
             .flatten()
