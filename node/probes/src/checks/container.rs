@@ -4,7 +4,7 @@ use crate::checks::result::CheckRun;
 use node_system::{
     facts::Facts,
     managers::engines::{
-        self, Container, ContainerError,
+        self, Container, ContainerError, LostNetwork,
         service::{record, was_ended_by_engine},
     },
     services::uptime,
@@ -75,6 +75,12 @@ async fn judge(
             return Ok(starting(format!("{name} {found}")));
         }
         None => {}
+    }
+    if let Some(lost) = container.lost_network(&facts.places().proc).await? {
+        // A failure would start a runbook, and without the owner it can't start again.
+        let verdict =
+            if lost == LostNetwork::OwnerRemoved { Verdict::Unknown } else { Verdict::Fail };
+        return Ok((CheckRun::new(verdict, format!("{name} {lost}")), None));
     }
     let restarts = Some(container.details.restart_count);
     let is_retrying = Phase::before_restart(restarts, std::time::Duration::ZERO) == Phase::Retrying;

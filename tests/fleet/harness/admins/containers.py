@@ -24,9 +24,8 @@ def compose(name, is_one_off=False):
 class Container:
     """It counts its own starts, so the judgment doesn't depend on the engine."""
 
-    def __init__(self, host, name, script=DEAF, options=""):
+    def __init__(self, host, name, script=DEAF, options="", network="none"):
         self.host, self.name, self.word = host, name, name
-        network = "none"
         # Podman drops the ports of a container without a network.
         if host.engine == "podman" and SERVES in options:
             put(host, "/etc/cni/net.d/own.conflist", '{"cniVersion": "0.4.0", "name": "own", "plugins": [{"type": "loopback"}]}')
@@ -98,6 +97,22 @@ def crash_after_reload(scene, host):
     scene.leaves_alone(app, seconds=20)
     app.crash()
     scene.repairs(app)
+
+
+@situation(**DOCKER, seconds=120)
+def lost_shared_network(scene, host):
+    """A VPN restarts. One of its two guests restarts after it, and the other one stays in the old network."""
+    vpn = Container(host, "vpn", options="--restart always")
+    left, following = (Container(host, name, options="--restart always", network="container:vpn") for name in ["wiki", "storefront"])
+    scene.protect()
+    for one in [vpn, following]:
+        one.command("restart --time 1")
+        one.remember()
+    scene.repairs(left)
+    if len({host.run(f"docker exec {one.name} busybox readlink /proc/self/ns/net") for one in [vpn, left]}) > 1:
+        raise Missed("it is still in the old network")
+    if vpn.change() or following.change():
+        raise Harm("a container with a network was restarted")
 
 
 def stop_and_forget(host, app):

@@ -21,6 +21,15 @@ pub struct Container {
     pub details: Details,
 }
 
+/// Why a running container is cut off from the network that it has joined.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum LostNetwork {
+    #[error("has lost the network of {0}, which has restarted since")]
+    OwnerRestarted(String),
+    #[error("has lost its network, whose container was removed: create it anew")]
+    OwnerRemoved,
+}
+
 impl Container {
     pub async fn find(name: &str, socket: Option<&str>) -> Result<Self, ContainerError> {
         let mut problem = ContainerError::Missing(name.to_owned());
@@ -92,6 +101,22 @@ impl Container {
             .as_ref()?
             .values()
             .find_map(|network| network.address.parse().ok())
+    }
+
+    /// As with `network_mode: service:vpn`. A start of the owner can make a new network, and this one stays in the old one.
+    pub async fn lost_network(&self, proc: &Path) -> Result<Option<LostNetwork>, ContainerError> {
+        let owner = self.details.host_config.network_mode.strip_prefix("container:");
+        let Some(owner) = owner.filter(|_| self.details.runs()) else { return Ok(None) };
+        let Some(owner) = self.engine.json::<Details>(&format!("/containers/{owner}/json")).await?
+        else {
+            return Ok(Some(LostNetwork::OwnerRemoved));
+        };
+        let network =
+            |it: &Details| std::fs::read_link(proc.join(format!("{}/ns/net", it.state.pid))).ok();
+        let is_lost = owner.state.times()[0] > self.details.state.times()[0]
+            && network(&owner).zip(network(&self.details)).is_some_and(|(new, own)| new != own);
+        Ok(is_lost
+            .then(|| LostNetwork::OwnerRestarted(owner.name.trim_start_matches('/').to_owned())))
     }
 
     /// Whether another service of its Compose project waits for its completion.

@@ -25,4 +25,4 @@ pub mod swarm;
 
 pub use client::ContainerError;
 pub use client::{keys, must_rest, name_in, running};
-pub use container::Container;
+pub use container::{Container, LostNetwork};
