@@ -114,4 +114,22 @@ impl Format {
     pub const fn has(self, feature: Feature) -> bool {
         self.0 >= feature.since().0
     }
+
+    /// Whether the parser of a mesh with this format refuses the keys of that one.
+    ///
+    /// The keys of format 6 pass here. The ledger refuses them afterward, with the words of its release.
+    pub const fn lacks_keys_of(self, since: Self) -> bool {
+        since.0 > self.0 && since.has(Feature::Specs)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parser_refuses_newer_keys_except_those_of_format_6() {
+        let refused = |mesh| (4..=10).find(|key| Format(mesh).lacks_keys_of(Format(*key)));
+        assert_eq!([4, 6, 7, 9, 10].map(refused), [Some(7), Some(7), Some(8), Some(10), None]);
+    }
 }

@@ -3,25 +3,11 @@
 //! A value that is not valid reads as missing. It has been reported, so the document is rejected in
 //! any case, and the code that reads it can leave with `?`.
 
-use super::{
-    selector::condition,
-    table::{check_table, decimal_text, hundredths, is_valid, number},
-};
-use crate::{
-    Pattern, Selector,
-    command::Command,
-    problem::{Report, quoted},
-    schema::{Key, Table},
-};
-use protocol_types::{
-    id::{Labels, Name, parse_label},
-    time::parse_span,
-};
+use protocol_types::{feature::Feature, format::Format, id::{Labels, Name, parse_label}, time::parse_span};
+use super::{selector::condition, table::{check_table, decimal_text, hundredths, is_valid, number}};
+use crate::{Pattern, Selector, command::Command, problem::{Report, quoted}, schema::{Key, Table}};
 use std::{collections::BTreeMap, time::Duration};
-use toml::{
-    Spanned,
-    de::{DeTable, DeValue},
-};
+use toml::{Spanned, de::{DeTable, DeValue}};
 
 /// A table and the byte of the text where it begins.
 #[derive(Debug, Clone, Copy)]
@@ -92,11 +78,10 @@ impl<'a, 'r> Reader<'a, 'r> {
     /// Says that releases before this format can't read the key, or not with this value. A mesh
     /// that still has them refuses the document. For a new key, write `since` in its row instead.
     pub(crate) fn needs_format(&mut self, since: u32, key: &'static str) {
-        if since >= 6 {
+        if Format(since).has(Feature::MoreForms) {
             self.report.newer_key = Some(key);
         }
-        // The ledger refuses the keys of format 6 by `newer_key`, exactly as its release did.
-        if let Some(format) = self.report.format.filter(|format| since > format.0.max(6)) {
+        if let Some(format) = self.report.format.filter(|it| it.lacks_keys_of(Format(since))) {
             let message =
                 format!("\"{key}\" does not exist in format {format}, which the mesh uses");
             self.complain(key, &message, Some("upgrade all hosts first, or leave the key out"));
