@@ -1,12 +1,8 @@
 //! The one gate for all undos. It is passed before the question, after the approval, and before a tool runs.
 
-use crate::{
-    checkout, exact_files, images, owners, packages, release_link, renames,
-    store::{SERVICES, Store, USELESS},
-};
+use crate::{checkout, exact_files, images, owners, packages, release_link, renames, store::Store};
 use node_system::facts::service_memory::wall_clock;
-use protocol_changes::{Kind, Obstacle, Plan, Undo, UselessUndos, other_path};
-use std::io;
+use protocol_changes::{Kind, Obstacle, Plan, Undo, other_path};
 
 /// Computes all that would change or vanish, and fails if anything would be lost. This call blocks.
 pub(super) fn plan(store: &Store, undo: &Undo) -> Result<Plan, Obstacle> {
@@ -26,7 +22,7 @@ pub(super) fn plan(store: &Store, undo: &Undo) -> Result<Plan, Obstacle> {
         }
         _ => checkout::refuse_part_of_commit(undo).and_then(|()| release_link::plan(undo))?,
     };
-    if plan.effects.is_empty() { Ok(plan) } else { plan.without_loss(&store.load(SERVICES)) }
+    if plan.effects.is_empty() { Ok(plan) } else { plan.without_loss(&store.services()) }
 }
 
 /// The same for a whole undo. That is one release, or some files. This call blocks.
@@ -42,12 +38,12 @@ pub(super) fn plan_all(store: &Store, all: &[Undo]) -> Result<Plan, Obstacle> {
 
 /// They need each other, so they only go back together. This call blocks.
 pub(super) fn plan_packages(store: &Store, all: &[Undo]) -> Result<Plan, Obstacle> {
-    packages::plan(store, all)?.without_loss(&store.load(SERVICES))
+    packages::plan(store, all)?.without_loss(&store.services())
 }
 
 /// The same for a question. This call blocks.
 pub(super) fn plan_offer(store: &Store, all: &[Undo]) -> Result<Plan, Obstacle> {
-    if store.load::<UselessUndos>(USELESS).contains(all, wall_clock()) {
+    if store.memory().ask(|it| it.is_useless(all, wall_clock())) {
         return Err(Obstacle::HasNotHelped);
     }
     plan_all(store, all).inspect_err(|why| tracing::info!(%why, "a change can't be taken back"))
@@ -56,11 +52,4 @@ pub(super) fn plan_offer(store: &Store, all: &[Undo]) -> Result<Plan, Obstacle> 
 /// Says why this undo must not run. This call blocks.
 pub fn check_undo(store: &Store, all: &[Undo]) -> Result<(), Obstacle> {
     plan_all(store, all).map(drop)
-}
-
-/// It is not offered again. This call blocks.
-pub fn record_useless_undo(store: &Store, all: Vec<Undo>) -> io::Result<()> {
-    let mut useless: UselessUndos = store.load(USELESS);
-    useless.add(all, wall_clock());
-    store.save(USELESS, &useless)
 }

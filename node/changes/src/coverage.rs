@@ -1,12 +1,6 @@
 //! Finds out which services have a way back, also before the host watches them.
 
-use crate::{
-    Changes,
-    fanotify::FileEvents,
-    loads,
-    scan::Walk,
-    store::{HISTORY, SERVICES},
-};
+use crate::{Changes, fanotify::FileEvents, loads, scan::Walk, store::HISTORY};
 use node_disk::blocking::run_blocking;
 use node_system::facts::{Facts, installed::PACKAGES};
 use protocol_changes::{Coverage, History, Services, coverage_of};
@@ -23,8 +17,8 @@ const SERVICES_MAX: usize = 200;
 pub(super) struct KnownCoverage {
     /// For each service whose packages are not kept, the reason.
     unkept: BTreeMap<String, String>,
-    /// With the times of the stored history and services that it shows.
-    latest: Option<([Option<SystemTime>; 2], Vec<Coverage>)>,
+    /// With the time of the stored history that it shows.
+    latest: Option<(Option<SystemTime>, Vec<Coverage>)>,
 }
 
 impl KnownCoverage {
@@ -48,10 +42,10 @@ pub async fn recorded_coverage(changes: &Changes) -> Result<Vec<Coverage>, Strin
         (known.unkept.clone(), known.latest.clone())
     });
     let read = run_blocking(move || {
-        let saved_at = [HISTORY, SERVICES].map(|name| store.saved_at(name));
-        latest.filter(|(made_from, _)| *made_from == saved_at).unwrap_or_else(|| {
-            (saved_at, of_all(&store.load(HISTORY), &store.load(SERVICES), &unkept))
-        })
+        let saved_at = store.saved_at();
+        latest
+            .filter(|(made_from, _)| *made_from == saved_at)
+            .unwrap_or_else(|| (saved_at, of_all(&store.load(HISTORY), &store.services(), &unkept)))
     });
     let latest = read.await.map_err(|error| error.to_string())?;
     Ok(changes.coverage.lock().latest.insert(latest).1.clone())

@@ -4,7 +4,7 @@ use crate::{Changes, TimelineEvent, coverage::recorded_coverage, logs, package_f
 use node_disk::blocking::run_blocking;
 use node_system::{
     facts::{Facts, service_memory::wall_clock},
-    managers::{engines::Container, programs, systemd::journal},
+    managers::{engines::Container, systemd::journal},
     services::members,
 };
 use parking_lot::Mutex;
@@ -73,7 +73,7 @@ async fn version(facts: &Facts, name: &str, service: &Service) -> Result<String,
     if let Some((_, version)) = known.0.lock().get(name).filter(|(run, _)| *run == service.run) {
         return Ok(version.clone());
     }
-    let is_unit = !programs::is_program(name);
+    let is_unit = !protocol_watch::is_program(name);
     let is_custom = is_unit && facts.active_unit(name).await?.is_some_and(|it| it.is_custom());
     let (proc, own) = (facts.places().proc.clone(), service.clone());
     let found = run_blocking(move || version_of(&proc, &own, is_custom))
@@ -90,7 +90,7 @@ pub async fn describe_service(
     facts: &Facts,
     name: &str,
 ) -> Result<ServiceDescription, String> {
-    let (services, sites) = (changes.services().await, node_system::sites::all(facts).await);
+    let (services, sites) = (changes.services(), node_system::sites::all(facts).await);
     let routes = run_blocking(move || {
         Vec::from_iter(
             sites.as_ref().iter().flat_map(|it| &it.sites).map(node_system::sites::route::route_of),
@@ -129,8 +129,8 @@ pub async fn logs_of_service(
     changes: &Changes,
     name: &str,
 ) -> Result<Vec<(String, String)>, String> {
-    let service = changes.services().await.remove(name).unwrap_or_default();
-    let own = if programs::is_program(name) {
+    let service = changes.services().remove(name).unwrap_or_default();
+    let own = if protocol_watch::is_program(name) {
         let has_journal = name.starts_with("systemd/") && !service.cgroup.is_empty();
         let source = has_journal.then(|| format!("_SYSTEMD_CGROUP={}", service.cgroup));
         match source {

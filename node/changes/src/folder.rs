@@ -1,7 +1,6 @@
 //! Records one folder for a program that no service manager runs. Its caller says when it starts, and what it prints.
 
 use crate::{
-    investigation::Explanation,
     lookup::Lookup,
     recorder::Recorder,
     restore,
@@ -11,6 +10,7 @@ use crate::{
 use node_system::facts::service_memory::wall_clock;
 use protocol::types::risk::Risk;
 use protocol_changes::{Failure, History, NextStart, Service, ServiceNow, Undo};
+use protocol_watch::Explanation;
 use std::{
     collections::{BTreeMap, BTreeSet},
     io,

@@ -1,6 +1,6 @@
 //! Answers the questions that the search for a cause has about addresses and containers.
 
-use node_system::managers::{engines::listing::Containers, programs};
+use node_system::managers::engines::listing::Containers;
 use protocol_watch::Lookups;
 use std::net::{IpAddr, UdpSocket};
 
@@ -19,9 +19,5 @@ impl Lookups for HostLookups<'_> {
 
     fn runs_elsewhere(&self, container: &str, address: &str) -> Option<bool> {
         self.0?.named(container).map(|it| it.details.runs() && !it.has_address(address))
-    }
-
-    fn is_program(&self, service: &str) -> bool {
-        programs::is_program(service)
     }
 }

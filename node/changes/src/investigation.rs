@@ -7,24 +7,18 @@ use crate::{
 use node_disk::blocking::run_blocking;
 use node_system::{
     facts::{FRESH, Facts, filesystems::Filesystem, processes, sockets},
-    managers::{
-        engines::listing::{self, Containers},
-        programs,
-    },
+    managers::engines::listing::{self, Containers},
     services::uptime,
 };
 use parking_lot::Mutex;
 use protocol::types::{
     report::{Server, SharedCause},
-    shared_change::{EditId, Packages},
     time::Timestamp,
 };
 use protocol_changes::{
-    Basis, Diagnosis, Failure, History, HostNames, ServiceNow, Services, Undo, findings_with_plans,
-    other_edit,
+    Basis, Failure, History, HostNames, ServiceNow, Services, Undo, findings_with_plans, other_edit,
 };
-use protocol_watch::{Causes, Leads, LogText, RestartFindings, Search, SiteRoute};
-use serde::{Deserialize, Serialize};
+use protocol_watch::{Causes, Explanation, Leads, LogText, Search, SiteRoute};
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::Path,
@@ -44,53 +38,6 @@ pub struct Symptom {
     /// Requests get no answer in time.
     pub hangs: bool,
     pub hosts: HostNames,
-}
-
-/// Stored on the host as JSON, so a new field needs a default.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Explanation {
-    pub diagnosis: Diagnosis,
-    pub undo: Vec<Undo>,
-    /// The path of the undo that is tried alone, before the others.
-    pub first: Option<String>,
-    /// The service of the check, and then those that it uses.
-    pub involved: Vec<String>,
-    /// Whether `undo` is only one change, of settings. Release 0.3.0 has offered more.
-    pub is_careful: bool,
-    /// The change as other hosts know it.
-    pub edit: Option<EditId>,
-    #[serde(skip)]
-    pub packages: Packages,
-    #[serde(skip)]
-    pub shared_cause: Option<SharedCause>,
-    /// The other host, and the port there, that an error names.
-    #[serde(skip)]
-    pub server: Option<Server>,
-    /// The servers on other hosts that the involved services use.
-    #[serde(skip)]
-    pub servers: BTreeSet<Server>,
-    #[serde(skip)]
-    pub basis: Basis,
-    #[serde(skip)]
-    pub hidden_at: Option<Timestamp>,
-    /// The part of the cause that says what the services wait for and log.
-    #[serde(skip)]
-    pub symptoms: String,
-    #[serde(skip)]
-    pub restart: Option<RestartFindings>,
-    /// The file from before the boot over which the start stumbles.
-    #[serde(skip)]
-    pub leftover: Option<String>,
-    /// Whether `undo` only restores the text of settings.
-    #[serde(skip)]
-    pub is_plain_edit: bool,
-    /// A backend on another host is about to offer the undo.
-    #[serde(skip)]
-    pub awaits_backend: bool,
-    /// When the check has last passed, and when it has first failed.
-    #[serde(skip)]
-    pub times: (Timestamp, Timestamp),
 }
 
 pub(super) struct Investigation {
@@ -151,7 +98,7 @@ impl Investigation {
         runs: &Runs,
     ) -> Result<Explanation, String> {
         involved.iter_mut().for_each(|one| one.given = runs.of(&one.name).to_vec());
-        let leads = self.search(&routes).leads(&involved, programs::is_program);
+        let leads = self.search(&routes).leads(&involved);
         let (filesystems, host) = (facts.filesystems().await, facts.clone());
         let memory = if leads.lacks_memory { holders::of_memory(facts).await } else { None };
         let containers = listing::all(facts, FRESH).await;
@@ -168,7 +115,7 @@ impl Investigation {
                 // The lock of a database may be that of a server on another host.
                 it.down_since.is_some()
                     && self.services.get(&it.name).is_none_or(|it| !it.is_container)
-                    && !host.services().get(&it.name).is_database
+                    && !host.services().get(&it.name.as_str().into()).is_database
             });
             let leftover = failed.and_then(|it| leftovers::named_in(proc, &it.lines));
             let left = leftover
@@ -224,7 +171,7 @@ impl Investigation {
             let culprit = hanging.map(str::to_owned).or(findings.service);
             // If no change explains the failure, the service may have lost its server.
             let mentioned = search
-                .only_server(&involved, restart.as_ref().map(|it| &it.suspect.name))
+                .only_server(&involved, restart.as_ref().map(|it| &it.suspect.id.name))
                 .filter(|_| findings.diagnosis.differences.is_empty() && full.is_none());
             Explanation {
                 restart,

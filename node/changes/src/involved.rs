@@ -12,14 +12,13 @@ use node_system::{
     managers::{
         engines::{Container, service::age},
         program_service::ProgramService,
-        programs,
         systemd::{ActiveState, journal, stopping_job::stopping_job},
     },
     services::{members::Members, uptime},
 };
 use protocol_changes::{Service, ServiceNow};
 use protocol_watch::{
-    LogText, LogTimes, SiteRoute,
+    LogText, LogTimes, ServiceId, SiteRoute,
     life::{End, Exit, Phase},
 };
 use std::time::Duration;
@@ -55,7 +54,7 @@ impl Investigation {
         }
         while let Some(user) = all.get(next) {
             next += 1;
-            let manager = facts.services().get(&user.name).expected.manager_unit;
+            let manager = facts.services().get(&user.name.as_str().into()).expected.manager_unit;
             for one in search.dependencies_of(user, manager.as_ref()) {
                 if all.len() < INVOLVED_MAX && all.iter().all(|it| it.name != one.name) {
                     let found = self.look_at(facts, one.name).await;
@@ -82,11 +81,12 @@ impl Investigation {
             .inspect_err(|why| tracing::debug!(%why, "no state"))
             .ok()?;
         let is_young = state.restarts() > 0 && uptime().saturating_sub(state.started()) < RUNS_FOR;
-        let loops = is_young || facts.services().get(name).crash_loop(uptime()).is_some();
+        let loops =
+            is_young || facts.services().get(&ServiceId::unit(name)).crash_loop(uptime()).is_some();
         let is_down =
             loops || !matches!(state.active_state, ActiveState::Active | ActiveState::Reloading);
         let loaded_for = uptime().saturating_sub(loaded(&facts.places().proc, &state));
-        let history = facts.services().get(name);
+        let history = facts.services().get(&ServiceId::unit(name));
         let was_killed = !loops && state.final_end_after(history.ending).is_some_and(was_killed);
         let good_for = uptime().saturating_sub(history.loaded.unwrap_or(state.active_enter));
         // Its other processes are programs, sessions or jobs.
@@ -154,7 +154,7 @@ impl Investigation {
         };
         let [started, finished] =
             [container.details.state.times()[0], container.details.down_since()].map(age);
-        let history = facts.services().get(&container.key());
+        let history = facts.services().get(&container.id());
         let loops = history.crash_loop(uptime()).is_some();
         let was_stopped = container.has_ended() && history.was_stopped == Some(true);
         let is_down = loops || container.details.state.status != "running";
@@ -181,7 +181,7 @@ impl Investigation {
 
     pub(super) async fn look_at(&self, facts: &Facts, name: &str) -> Option<ServiceNow> {
         let mut service = self.services.get(name).cloned().unwrap_or_default();
-        let (managed, unit) = if programs::is_program(name) {
+        let (managed, unit) = if protocol_watch::is_program(name) {
             let of_user = service.cgroup.split('/').find(|part| part.starts_with("user@"));
             (self.of_program(facts, name, &service).await, service.manager.as_deref().or(of_user))
         } else if name.contains('.') && !service.is_container {

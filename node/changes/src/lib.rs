@@ -6,7 +6,7 @@
 //!   `host_texts` put their versions into the `store`, and `listing` reads it.
 //! - `watcher` hears through `fanotify` which `actor` writes and opens them, and `touches` sorts that.
 //! - `investigation` explains a failure of the `involved` services, with `logs`, `holders`, `exhaustion` and `waits`.
-//!   `incidents` remembers the result, and `inputs` records what it has read.
+//!   `inputs` records what it has read.
 //!   `host_lookups` says where an address leads, and `leftovers` which file from before the boot is in the way.
 //! - `lookup` answers the questions of the rules, and `file_kinds` has the guesses from names.
 //! - `given` finds the environment and the arguments of a service, so that its passwords can be hidden.
@@ -49,7 +49,6 @@ mod host_lookups;
 mod host_texts;
 mod identity;
 mod images;
-mod incidents;
 mod inputs;
 mod investigation;
 mod involved;
@@ -88,17 +87,17 @@ mod watcher;
 
 pub use folder::WatchedFolder;
 pub use holders::what_fills_disk;
-pub use investigation::{Explanation, Symptom};
+pub use investigation::Symptom;
 pub use protocol_changes::{
     Basis, Coverage, Diagnosis, Difference, HostNames, LocalUndo, Outlook, TimelineEvent, Undo,
     UndoItem, UndoPreview, UndoRequest, comparison, earlier, loads_text,
 };
+pub use protocol_watch::Explanation;
 pub use store::Store;
 pub use unloaded::unloaded_edit;
 
 use given::Runs;
 use host_texts::HostTexts;
-use incidents::Incidents;
 use investigation::Investigation;
 use lookup::Lookup;
 use node_disk::{blocking::run_blocking, file_names::path_of};
@@ -113,11 +112,10 @@ use node_system::{
 use parking_lot::Mutex;
 use protocol::types::{
     id::{IncidentId, Name},
-    report::Server,
     time::Timestamp,
 };
 use protocol_changes::{History, Passwords, Role, Services};
-use protocol_watch::Times;
+use protocol_watch::{Times, Watch};
 use recorder::Recorder;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -125,7 +123,7 @@ use std::{
     sync::Arc,
     time::{Duration, SystemTime},
 };
-use store::{HISTORY, INCIDENTS, SERVICES};
+use store::HISTORY;
 
 /// The age of a time in the record.
 pub fn age_of(at: Timestamp) -> Duration {
@@ -138,16 +136,11 @@ pub struct Changes {
     private: Vec<PathBuf>,
     recorder: Arc<tokio::sync::Mutex<Recorder>>,
     texts: tokio::sync::Mutex<HostTexts>,
-    incidents: Mutex<Incidents>,
     /// A scan works on a copy of the services, so scans take turns.
     recording: tokio::sync::Mutex<()>,
-    /// Held while the incidents are written.
-    saving: Arc<tokio::sync::Mutex<()>>,
-    /// A copy of those in the recorder, because neither a check nor a start may wait for a scan.
-    known_services: Mutex<Services>,
     runs: Mutex<Runs>,
-    /// With the times of the stored history and services that it shows.
-    timeline: Mutex<([Option<SystemTime>; 2], Vec<TimelineEvent>)>,
+    /// With the time of the stored history that it shows.
+    timeline: Mutex<(Option<SystemTime>, Vec<TimelineEvent>)>,
     coverage: Mutex<coverage::KnownCoverage>,
     /// The passwords of all services.
     pub known_passwords: KnownPasswords,
@@ -155,19 +148,16 @@ pub struct Changes {
 
 impl Changes {
     /// The `private` paths are never read.
-    pub fn open(data: &Path, mut private: Vec<PathBuf>) -> Self {
-        let store = Store::of(data);
+    pub fn open(data: &Path, facts: &Facts, mut private: Vec<PathBuf>) -> Self {
+        let store = Store::with(data, Arc::clone(facts.services()));
         private.push(data.to_owned());
         if let Err(error) = restore::finish(&store) {
             tracing::error!(%error, "an interrupted undo could not be completed; `changes/undone` has both versions");
         }
         let recorder = Recorder::open(&store, "/etc");
         Self {
-            known_services: recorder.services.clone().into(),
             recorder: Arc::new(recorder.into()),
-            incidents: Mutex::new(store.load(INCIDENTS)),
             recording: tokio::sync::Mutex::default(),
-            saving: Arc::default(),
             store,
             private,
             texts: tokio::sync::Mutex::default(),
@@ -181,13 +171,12 @@ impl Changes {
     /// Looks for changes. A host on which no service is watched records none.
     pub async fn record(&self, facts: &Facts) -> Result<(), String> {
         let _turn = self.recording.lock().await;
-        self.scan(facts, false).await?;
-        self.save_incidents().await
+        self.scan(facts, false).await.map(drop)
     }
 
     /// Like [`Self::record`], but it waits for a service that has only just started or reloaded. Fails unless all is on the disk.
     pub async fn record_all(&self, facts: &Facts) -> Result<(), String> {
-        let (_, loaded) = facts.services().latest_loads(None);
+        let loaded = facts.services().ask(|it| it.latest_loads(None, uptime())).changed;
         tokio::time::sleep((loaded + loads::RUNS_FOR).saturating_sub(uptime())).await;
         self.record(facts).await?;
         match self.recorder.lock().await.has_warned {
@@ -196,42 +185,11 @@ impl Changes {
         }
     }
 
-    /// After an undo has ended an incident, its latest findings are its cause.
-    pub fn confirm_cause(&self, incident: IncidentId) {
-        let mut incidents = self.incidents.lock();
-        if let Some(latest) = incidents.explanation(incident.0).filter(|it| !it.undo.is_empty()) {
-            incidents.confirm(incident.0, latest.diagnosis);
-        }
-    }
-
-    /// The best findings of an incident.
-    pub fn cause(&self, incident: IncidentId) -> Option<Diagnosis> {
-        self.incidents.lock().cause(incident.0)
-    }
-
-    /// Call it before people are asked, so that their answer also works after a restart.
-    pub async fn save_incidents(&self) -> Result<(), String> {
-        let turn = Arc::clone(&self.saving).lock_owned().await;
-        let unsaved = {
-            let mut incidents = self.incidents.lock();
-            std::mem::take(&mut incidents.is_changed).then(|| incidents.clone())
-        };
-        let Some((incidents, store)) = unsaved.zip(Some(self.store.clone())) else { return Ok(()) };
-        let saved = run_blocking(move || {
-            let _turn = turn;
-            store.save(INCIDENTS, &incidents)
-        })
-        .await;
-        saved.map_err(std::io::Error::other).flatten().map_err(|error| {
-            self.incidents.lock().is_changed = true;
-            error.to_string()
-        })
-    }
-
     /// During a failure, it doesn't learn new services, and always returns the history.
     async fn scan(&self, facts: &Facts, is_failure: bool) -> Result<Option<History>, String> {
-        let (mut services, mut texts) = (self.services().await, BTreeMap::new());
-        if !is_failure && !facts.services().is_empty() {
+        let (mut services, mut texts) =
+            (self.recorder.lock().await.services.clone(), BTreeMap::new());
+        if !is_failure && !facts.services().ask(Watch::is_empty) {
             let mut given = Vec::new();
             texts = loads::update(&mut services, &mut given, facts, &self.private).await?;
             // Sites come and go with a start or a reload.
@@ -244,7 +202,6 @@ impl Changes {
             for (name, run) in given {
                 self.runs.lock().record(&name, run);
             }
-            self.known_services.lock().clone_from(&services);
         }
         if services.is_empty() {
             return Ok(None);
@@ -265,7 +222,10 @@ impl Changes {
             } else {
                 recorder.replace_services(services)
             }
+            // A start must know of a new load, and must not wait for the walk.
+            store.tell_services(&recorder.services);
             let history = recorder.scan(&store, texts, &private, wall_clock());
+            store.tell_services(&recorder.services);
             if let Some(history) = &history {
                 let (all, host) = (&recorder.services, Lookup(&store, &recorder.services));
                 known.replace(&Passwords::with_given(
@@ -280,8 +240,12 @@ impl Changes {
         scanning.await.map_err(|error| error.to_string())
     }
 
-    async fn services(&self) -> Services {
-        self.recorder.lock().await.services.clone()
+    fn services(&self) -> Services {
+        self.store.services()
+    }
+
+    pub const fn store(&self) -> &Store {
+        &self.store
     }
 
     /// With `is_thorough`, it also searches a full disk, which can take two seconds.
@@ -338,7 +302,7 @@ impl Changes {
         (key, names, secrets): (u64, BTreeSet<String>, Mask),
         look: impl FnOnce(&comparison::Comparison<'_>) -> T + Send + 'static,
     ) -> Result<T, String> {
-        let (services, store) = (self.services().await, self.store.clone());
+        let (services, store) = (self.services(), self.store.clone());
         let runs = self.runs.lock().clone();
         let looking = run_blocking(move || {
             let (history, host) = (&store.load(HISTORY), &Lookup(&store, &services));
@@ -364,11 +328,11 @@ impl Changes {
     pub async fn timeline(&self) -> Result<Vec<TimelineEvent>, String> {
         let ((made_from, known), store) = (self.timeline.lock().clone(), self.store.clone());
         let read = run_blocking(move || {
-            let saved_at = [HISTORY, SERVICES].map(|name| store.saved_at(name));
+            let saved_at = store.saved_at();
             if saved_at == made_from {
                 return (saved_at, known);
             }
-            let (history, services): (History, _) = (store.load(HISTORY), store.load(SERVICES));
+            let (history, services): (History, _) = (store.load(HISTORY), store.services());
             (saved_at, history.timeline(&services, &Lookup(&store, &services)))
         });
         let (saved_at, events) = read.await.map_err(|error| error.to_string())?;
@@ -400,7 +364,7 @@ impl Changes {
     }
 
     async fn with_latest_runs(&self, facts: &Facts, names: Vec<String>) -> Runs {
-        let services = self.services().await;
+        let services = self.services();
         for name in names {
             let service = services.get(&name).cloned().unwrap_or_default();
             let run = loads::latest_run(facts, &name, service, &self.private).await;
@@ -413,7 +377,7 @@ impl Changes {
 
     /// The passwords that these services may have. Their logs may show them.
     pub async fn passwords(&self, facts: &Facts, names: Vec<String>) -> Result<Passwords, String> {
-        let services = self.services().await;
+        let services = self.services();
         let with_type = |name: String| {
             let unit = format!("{name}.service");
             if name.contains('.') || services.contains_key(&name) {
@@ -476,27 +440,8 @@ impl Changes {
         compared.await.map_err(|error| error.to_string())?.map_err(|why| why.to_string())
     }
 
-    /// Where a service has listened while it worked.
-    pub async fn ports_of(&self, service: &str) -> BTreeSet<u16> {
-        let recorder = self.recorder.lock().await;
-        recorder.services.get(service).map(|it| it.ports.clone()).unwrap_or_default()
-    }
-
-    pub fn servers_of(&self, service: &str) -> BTreeSet<Server> {
-        self.known_services.lock().get(service).map(|it| it.servers()).unwrap_or_default()
-    }
-
     fn known_service(&self, name: &str) -> Option<protocol_changes::Service> {
-        self.known_services.lock().get(name).cloned()
-    }
-
-    /// The cause that was last reported for this incident.
-    pub fn explanation(&self, incident: IncidentId) -> Option<Explanation> {
-        self.incidents.lock().explanation(incident.0)
-    }
-
-    pub fn remember(&self, incident: IncidentId, explanation: &Explanation) {
-        self.incidents.lock().explain(incident.0, explanation);
+        self.store.memory().ask(|it| it.files_of(name).cloned())
     }
 
     /// The first of these paths that no longer has the version which the undo replaces.
@@ -554,7 +499,7 @@ impl Changes {
         all: &[Undo],
         edited_at: Option<SystemTime>,
     ) -> Result<Vec<String>, String> {
-        let (services, mut done) = (self.services().await, Vec::new());
+        let (services, mut done) = (self.services(), Vec::new());
         for (name, service) in involved.iter().rev().filter_map(|name| services.get_key_value(name))
         {
             done.extend(reload::load(facts, name, service, all, edited_at).await?);

@@ -2,7 +2,7 @@
 
 use crate::{
     lookup::Lookup,
-    store::{HISTORY, SERVICES, Store},
+    store::{HISTORY, Store},
 };
 use protocol::types::time::Timestamp;
 use protocol_changes::{Change, Event, EventKind, History, Services};
@@ -48,7 +48,7 @@ pub struct ChangeRow {
 /// `None` if the agent has recorded nothing yet.
 pub fn list(store: &Store, since: Timestamp) -> anyhow::Result<Option<Listing>> {
     let Some(history) = store.read::<History>(HISTORY)? else { return Ok(None) };
-    let services: Services = store.read(SERVICES)?.unwrap_or_default();
+    let services: Services = store.services();
     let row = |change: Change| {
         let path = change.subject.path().unwrap_or_default();
         let owners = || services.iter().filter(|(_, it)| it.role_of(path).is_some());

@@ -1,10 +1,6 @@
 //! Says whether the services run the code that an update has installed. All calls here block.
 
-use crate::{
-    packages,
-    scan::time_of,
-    store::{SERVICES, Store},
-};
+use crate::{packages, scan::time_of, store::Store};
 use node_system::{
     access::Writer,
     facts::installed::has_apt,
@@ -34,7 +30,7 @@ fn key_of(path: &str) -> &str {
 }
 
 pub fn unloaded(store: &Store, installed: &Packages) -> Unloaded {
-    let (services, proc): (Services, _) = (store.load(SERVICES), Path::new("/proc"));
+    let (services, proc): (Services, _) = (store.services(), Path::new("/proc"));
     let running = Vec::from_iter(
         services.iter().filter(|(_, it)| !it.is_container && it.cgroup.len() > 1).map(
             |(name, service)| {

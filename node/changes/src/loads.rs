@@ -21,6 +21,7 @@ use node_system::{
 };
 use protocol::types::time::Timestamp;
 use protocol_changes::{Given, Service, Services, Subject};
+use protocol_watch::ServiceId;
 use std::{
     collections::BTreeSet,
     path::{Path, PathBuf},
@@ -64,7 +65,7 @@ pub(super) async fn update(
             let name = &state.name;
             state.is_active()
                 && !name.starts_with("hearten")
-                && facts.services().get(name).was_seen_running
+                && facts.services().get(&state.id()).was_seen_running
         };
         for state in all.as_ref().as_ref()?.iter().filter(is_watched) {
             given.extend(update_unit(services, facts, state, private).await?);
@@ -74,9 +75,8 @@ pub(super) async fn update(
         given.extend(update_program(services, facts, name, private).await?);
     }
     let containers = listing::all(facts, FRESH).await;
-    let engines =
-        if engines::must_rest(facts, None).await { Vec::new() } else { engines::keys("", None) };
-    let names = Vec::from_iter(engines.iter().flat_map(|key| facts.services().expected(key)));
+    let rests = engines::must_rest(facts, None).await;
+    let names = engines::known(facts, None, |it| it.was_seen_running && !rests);
     let all = containers.as_ref().as_ref()?;
     let texts =
         definitions(all, |name| services.contains_key(name) || names.iter().any(|it| it == name));
@@ -142,7 +142,7 @@ async fn update_container(
     let due =
         due(services, &name, run, ran_for).filter(|_| container.details.state.status == "running");
     let Some(mut service) = due else { return Ok(None) };
-    service.keeps_data |= facts.services().get(&container.key()).is_database;
+    service.keeps_data |= facts.services().get(&container.id()).is_database;
     let (private, proc) = (private.to_vec(), facts.places().proc.clone());
     let (containers, own) = (Arc::clone(containers), name.clone());
     let found = run_blocking(move || {
@@ -174,7 +174,7 @@ async fn update_program(
     name: String,
     private: &[PathBuf],
 ) -> Result<Option<(String, Given)>, String> {
-    let history = facts.services().get(&name);
+    let history = facts.services().get(&ServiceId::program(&name));
     let due = history
         .run()
         .and_then(|run| due(services, &name, run.id.clone(), uptime().saturating_sub(run.started)));
@@ -218,7 +218,7 @@ async fn update_unit(
         return Ok(None);
     }
     let manager = programs::manager_in(facts, name).await?;
-    service.keeps_data |= facts.services().get(name).is_database;
+    service.keeps_data |= facts.services().get(&state.id()).is_database;
     let found = run_blocking(move || {
         service_files::of_unit(&mut service, &state, manager, &proc, &private);
         (given::of_unit(&state, &service, &proc, &private), service)
@@ -237,7 +237,7 @@ pub(super) async fn latest_run(
 ) -> Option<Given> {
     let (proc, private) = (facts.places().proc.clone(), private.to_vec());
     let is_unit = facts.places().systemd.exists() && name.contains('.') && !service.is_container;
-    let found = if programs::is_program(name) {
+    let found = if protocol_watch::is_program(name) {
         let (members, name) =
             (ProgramService::find(facts, name, false).await.ok()?.members(), name.to_owned());
         run_blocking(move || {

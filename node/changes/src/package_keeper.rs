@@ -20,7 +20,7 @@ pub async fn keep_packages(changes: &Changes) {
     let (folder, mut seen) = (changes.store.folder_of_packages(), None);
     for look in 0..=u64::MAX {
         let kept = watch_disk(&folder).await;
-        let mut services = changes.services().await;
+        let mut services = changes.services();
         services.retain(|_, it| !it.is_container);
         let installed_at = fs::metadata(PACKAGES).and_then(|it| it.modified()).ok();
         let now = (

@@ -5,7 +5,7 @@ use crate::{
     logs::LogSizes,
     owner_search::OwnerSearch,
     scan::{Copies, Forms, Walk},
-    store::{HISTORY, SERVICES, Store, hash_of},
+    store::{HISTORY, Store, hash_of},
     touches::{LOGS_MAX, Touches},
     watcher::Watcher,
 };
@@ -30,6 +30,7 @@ const TRIES_MAX: usize = 6;
 
 #[derive(Debug, Default)]
 pub(super) struct Recorder {
+    /// The working copy of the scans, which alone change the files of a service.
     pub(super) services: Services,
     pub(super) sizes: LogSizes,
     /// The roots that are scanned even if no service has them.
@@ -58,7 +59,7 @@ impl Recorder {
     pub(super) fn open(store: &Store, tree: &str) -> Self {
         let roots =
             [Root { path: tree.to_owned(), scope: Scope::Tree, role: Role::Configuration }].into();
-        let mut services: Services = store.load(SERVICES);
+        let mut services = store.services();
         // Each is examined again, because its environment was only in memory.
         services.values_mut().for_each(|service| service.run.clear());
         Self { services, roots, owners: OwnerSearch::open(store), ..Self::default() }
@@ -291,7 +292,8 @@ impl Recorder {
     }
 
     fn save(&self, store: &Store, history: &History) -> io::Result<()> {
-        store.save(SERVICES, &self.services)?;
+        store.tell_services(&self.services);
+        store.memory().save_blocking()?;
         store.save(HISTORY, history)?;
         store.tidy(history)
     }

@@ -12,7 +12,6 @@ use node_system::{
     managers::{
         engines::Container,
         program_service::ProgramService,
-        programs,
         systemd::{JobKind, UnitState, settings_test::test_command},
     },
     process::{self, CommandResult, RunOptions},
@@ -110,14 +109,14 @@ pub(super) async fn load(
     let is_approved =
         has_package || restored.iter().any(|undo| service.role_of(&undo.path).is_some());
     let may_run = |history: &ServiceHistory| is_approved || !history.may_have_replicas();
-    if programs::is_program(name) {
+    if protocol_watch::is_program(name) {
         return load_program(facts, name, role.is_some(), may_run).await;
     } else if service.is_container && service.manager.is_some() {
         // Its unit has the same files.
         return Ok(None);
     } else if service.is_container {
         let container = Container::find(name, None).await.map_err(|error| error.to_string())?;
-        let history = facts.services().get(&container.key());
+        let history = facts.services().get(&container.id());
         let is_stopped =
             container.has_ended() && (history.was_stopped != Some(false) || history.was_killed);
         if is_stopped

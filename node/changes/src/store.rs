@@ -1,17 +1,20 @@
 //! The folder `changes` of the data directory. Only the agent's user can read it.
 //!
-//! `history.json`, `services.json` and `incidents.json` each have a version number. `copies` has the contents, named
-//! by their hashes. `undone` has both versions of each file that a step has replaced. `writing.json` names the
-//! file that a step writes in place, and `replacing.json` the container that it swaps. `useless.json` has the
-//! undos that have not helped, and `owners.json` the owner of each inode. A damaged part counts as missing.
+//! `history.json` has the versions of all files, and the watcher knows which service has them. `copies` has the contents,
+//! named by their hashes. `undone` has both versions of each file that a step has replaced. `writing.json` names the
+//! file that a step writes in place, and `replacing.json` the container that it swaps. `owners.json` has the owner of
+//! each inode. A damaged part counts as missing.
 
 use data_encoding::HEXLOWER;
 use node_disk::{
     durable_file::{PRIVATE, read_if_present, write_durably},
     file_names::path_of,
 };
-use node_system::facts::filesystems;
-use protocol_changes::{ContainerVersion, History, Kind, PackageDisk, State, Undo, other_path};
+use node_system::facts::{filesystems, service_memory::ServiceMemory};
+use protocol_changes::{
+    ContainerVersion, History, Kind, PackageDisk, Services, State, Undo, other_path,
+};
+use protocol_watch::{Input, Watch};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use sha2::{Digest, Sha256};
 use std::{
@@ -20,15 +23,13 @@ use std::{
     io::{self, Write},
     os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt},
     path::{Path, PathBuf},
+    sync::Arc,
     time::Duration,
 };
 
 pub(super) const HISTORY: &str = "history.json";
-pub(super) const SERVICES: &str = "services.json";
-pub(super) const INCIDENTS: &str = "incidents.json";
 pub(super) const WRITING: &str = "writing.json";
 pub(super) const REPLACING: &str = "replacing.json";
-pub(super) const USELESS: &str = "useless.json";
 pub(super) const OWNERS: &str = "owners.json";
 
 /// A sync of the whole file system also waits for the data of other programs.
@@ -50,7 +51,7 @@ const UNDONE_BYTES_MAX: u64 = 3 * UNDO_BYTES_MAX;
 const UNDONE_KEPT_FOR: Duration = Duration::from_secs(30 * 86_400);
 
 #[derive(Debug, Clone)]
-pub struct Store(PathBuf);
+pub struct Store(PathBuf, Arc<ServiceMemory>);
 
 #[derive(Serialize, Deserialize)]
 struct Stored<T> {
@@ -85,8 +86,32 @@ fn bytes_below(path: &Path) -> u64 {
 }
 
 impl Store {
+    /// For a command, which reads what the agent has stored.
     pub fn of(data: &Path) -> Self {
-        Self(data.join("changes"))
+        Self::with(data, ServiceMemory::read(data).into())
+    }
+
+    pub(super) fn with(data: &Path, memory: Arc<ServiceMemory>) -> Self {
+        Self(data.join("changes"), memory)
+    }
+
+    pub(super) fn memory(&self) -> &ServiceMemory {
+        &self.1
+    }
+
+    pub(super) fn services(&self) -> Services {
+        self.1.ask(Watch::files)
+    }
+
+    /// Tells the watcher what differs from its own record.
+    pub(super) fn tell_services(&self, all: &Services) {
+        let known = self.1.ask(|it| it.names_with_files());
+        for name in BTreeSet::from_iter(known.iter().chain(all.keys())) {
+            if self.1.ask(|it| it.files_of(name) != all.get(name)) {
+                let files = all.get(name).cloned().map(Box::new);
+                self.1.tell(Input::Recorded { name: name.clone(), files });
+            }
+        }
     }
 
     /// It has a separate size limit, so it lies outside the record.
@@ -119,9 +144,9 @@ impl Store {
         write_durably(&self.0.join(name), &bytes, PRIVATE)
     }
 
-    /// `None` if it is missing.
-    pub(super) fn saved_at(&self, name: &str) -> Option<std::time::SystemTime> {
-        self.0.join(name).metadata().and_then(|it| it.modified()).ok()
+    /// When the history was last saved. Each load of a service does that too. `None` if it is missing.
+    pub(super) fn saved_at(&self) -> Option<std::time::SystemTime> {
+        self.0.join(HISTORY).metadata().and_then(|it| it.modified()).ok()
     }
 
     pub(super) fn remove(&self, name: &str) -> io::Result<()> {

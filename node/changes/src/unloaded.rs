@@ -20,7 +20,7 @@ use node_disk::{
 };
 use node_system::{
     facts::{Facts, installed::is_as_shipped, service_memory::wall_clock},
-    managers::{programs::is_program, systemd::service::named_files},
+    managers::systemd::service::named_files,
     services::{
         Target,
         configuration::{self, changed_at},
@@ -30,7 +30,7 @@ use node_system::{
 };
 use protocol::types::time::Timestamp;
 use protocol_changes::{LoadTimes, NewerFile, NextLoad, Root, Scope, Service, Undo};
-use protocol_watch::{TargetKind, gate::Unloaded, life::Phase};
+use protocol_watch::{TargetKind, gate::Unloaded, is_program, life::Phase};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs::Metadata,

@@ -113,9 +113,13 @@ pub async fn take(facts: &Facts, checks: &[Check]) -> Result<Survey, String> {
     let asked: BTreeSet<u16> =
         addresses.filter_map(|address| address.rsplit_once(':')?.1.parse().ok()).collect();
     let has_systemd = facts.places().systemd.exists();
-    let gone = facts.services().uninstalled().into_iter();
+    let gone = facts.services().ask(|it| it.uninstalled()).into_iter();
     let gone = gone.filter(|(_, at)| wall_clock().since(*at) < UNINSTALLED_SHOWN_FOR);
-    let gone = gone.map(|(service, at)| Unwatched::Uninstalled { service, at });
+    let gone = gone.map(|(id, at)| {
+        let service =
+            if id.is_container() { format!("the container {}", id.name) } else { id.name };
+        Unwatched::Uninstalled { service, at }
+    });
     let Gaps { ports, mut notes } = coverage::gaps(facts, checks).await?;
     let loss = facts
         .services()

@@ -12,7 +12,7 @@ use protocol::{
     document::{
         Channel, Check, Collect, Document, Runbook,
         bundle::Source,
-        service_step::ServiceStep,
+        careful_steps::is_built_in,
         source_text::{Written, written},
     },
     types::{
@@ -71,7 +71,7 @@ fn origin(runbook: &Runbook, check: &Check) -> Option<(&'static Recipe, Values)>
     let has_old_script =
         commands().flat_map(|command| command.texts()).any(|text| text.contains(" | paste -sd "));
     if runbook.name != check.name
-        || commands().any(ServiceStep::is_meant_by)
+        || commands().any(is_built_in)
         || (label.is_none() && !has_old_script)
     {
         return None;

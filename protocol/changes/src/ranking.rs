@@ -20,6 +20,7 @@ use protocol_types::{
     text::counted,
     time::Timestamp,
 };
+use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, time::Duration};
 
 /// A check can pass for this long after the fault.
@@ -97,7 +98,7 @@ pub struct Findings {
 }
 
 /// The evidence for the named cause, weakest first.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Basis {
     #[default]
     Nothing,

@@ -3,7 +3,7 @@
 use crate::{
     Action, By, Mode, Power, Runbook, Step,
     command::Command,
-    repair::{Repair, RepairCommand},
+    repair::{Repair, RepairAction, RepairCommand, Scope},
 };
 use std::time::Duration;
 
@@ -15,7 +15,8 @@ pub const START_WITH: [&str; 3] = [REPAIR[0], REPAIR[1], "start-with"];
 
 /// The program and its arguments, if this command begins with [`START_WITH`].
 pub fn start_program(command: &Command) -> Option<&[String]> {
-    let command = RepairCommand::of(command).filter(|it| it.repair() == Some(Repair::StartWith))?;
+    let command = RepairCommand::of(command)
+        .filter(|it| it.repair().is_some_and(|it| it.scope == Scope::Program))?;
     Some(command.arguments).filter(|program| !program.is_empty())
 }
 
@@ -32,12 +33,12 @@ impl Step {
 
     /// Whether it is `hearten repair undo`.
     pub fn is_undo(&self) -> bool {
-        self.repair() == Some(Repair::Undo)
+        self.repair().is_some_and(|it| it.action == RepairAction::Undo)
     }
 
     /// Whether it is `hearten repair restart` or `heal`.
     pub fn is_restart(&self) -> bool {
-        matches!(self.repair(), Some(Repair::Restart | Repair::Heal))
+        self.repair().is_some_and(|it| it.action == RepairAction::Restart)
     }
 
     /// Whether all that it does is to make its host boot.
@@ -72,8 +73,9 @@ impl Runbook {
         let is_plain =
             step.approve.is_none() && step.verify.is_none() && step.undo.is_none() && !step.reboot;
         let is_own = step.by == By::Affected && step.selector.0.is_empty() && !step.without_quorum;
-        let is_start =
-            matches!(step.repair(), Some(Repair::Start | Repair::Revive | Repair::StartContainer));
+        let is_start = step
+            .repair()
+            .is_some_and(|it| it.action == RepairAction::Start && it.scope != Scope::Program);
         (is_start || step.has_start_program())
             && is_plain
             && is_own

@@ -45,7 +45,6 @@ pub mod secret;
 pub mod selector;
 pub mod self_check;
 pub mod service_hours;
-pub mod service_step;
 pub mod severity;
 pub mod signatures;
 pub mod smtp;

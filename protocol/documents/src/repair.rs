@@ -1,5 +1,7 @@
 //! The built-in repairs. A step names one as `["hearten", "repair", VERB, ARGUMENT…]`, and that text is signed.
 //!
+//! The agent carries it out itself. It has the history of the service, and the installed program may be older than the agent.
+//!
 //! Releases have stored such steps without reading them. So a repair is known by its verb alone, and
 //! [`RepairCommand::checked`] decides separately whether it can run.
 
@@ -9,30 +11,43 @@ use crate::{
     command::Command,
     problem::did_you_mean,
 };
+use RepairAction::{Restart, Start, Undo};
 use protocol_types::healing::RepairKind;
 
+/// What a verb means.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Repair {
-    Start,
-    Restart,
-    StartContainer,
-    /// Runs a program that starts a service without a manager.
-    StartWith,
-    Undo,
-    /// Like `Start`. It also starts what an update or a boot has left down.
-    Revive,
-    /// Like `Restart`. It also restarts what serves no one. Without a unit, it means the service that its check points to.
-    Heal,
+pub struct Repair {
+    pub action: RepairAction,
+    pub scope: Scope,
+    /// It also starts what an update or a boot has left down, or restarts what serves no one.
+    pub heals: bool,
 }
 
-const VERBS: [(&str, Repair); 7] = [
-    ("start", Repair::Start),
-    ("restart", Repair::Restart),
-    ("start-container", Repair::StartContainer),
-    (START_WITH[2], Repair::StartWith),
-    ("undo", Repair::Undo),
-    ("revive", Repair::Revive),
-    ("heal", Repair::Heal),
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RepairAction {
+    Start,
+    Restart,
+    Undo,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Scope {
+    /// The service in its arguments. The paths of its settings may follow.
+    Named,
+    /// The container of the incident, or the service that the search for the cause points to.
+    Found,
+    /// Its arguments are a program that starts a service without a manager.
+    Program,
+}
+
+const VERBS: [(&str, RepairAction, Scope, bool); 7] = [
+    ("start", Start, Scope::Named, false),
+    ("restart", Restart, Scope::Named, false),
+    ("start-container", Start, Scope::Found, false),
+    (START_WITH[2], Start, Scope::Program, false),
+    ("undo", Undo, Scope::Found, false),
+    ("revive", Start, Scope::Named, true),
+    ("heal", Restart, Scope::Named, true),
 ];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -65,7 +80,9 @@ impl<'a> RepairCommand<'a> {
     }
 
     pub fn repair(self) -> Option<Repair> {
-        VERBS.iter().find(|(verb, _)| *verb == self.verb).map(|(_, repair)| *repair)
+        let &(_, action, scope, heals) = VERBS.iter().find(|it| it.0 == self.verb)?;
+        let is_unnamed_heal = heals && action == Restart && self.arguments.is_empty();
+        Some(Repair { action, scope: if is_unnamed_heal { Scope::Found } else { scope }, heals })
     }
 
     /// For a command whose variables are replaced.
@@ -83,15 +100,12 @@ impl<'a> RepairCommand<'a> {
     fn with_paths(self, is_path: impl Fn(&str) -> bool) -> Result<Repair, RepairError> {
         let (verb, arguments) = (self.verb.to_owned(), self.arguments);
         let Some(repair) = self.repair() else { return Err(RepairError::UnknownVerb(verb)) };
-        let fits = match repair {
-            Repair::Heal if arguments.is_empty() => true,
-            Repair::Start | Repair::Restart | Repair::Revive | Repair::Heal => {
-                arguments.split_first().is_some_and(|(unit, paths)| {
-                    !unit.contains(['*', '?', '[']) && paths.iter().all(|path| is_path(path))
-                })
-            }
-            Repair::StartWith => !arguments.is_empty(),
-            Repair::StartContainer | Repair::Undo => arguments.is_empty(),
+        let fits = match repair.scope {
+            Scope::Named => arguments.split_first().is_some_and(|(unit, paths)| {
+                !unit.contains(['*', '?', '[']) && paths.iter().all(|path| is_path(path))
+            }),
+            Scope::Program => !arguments.is_empty(),
+            Scope::Found => arguments.is_empty(),
         };
         if fits {
             Ok(repair)
@@ -103,16 +117,14 @@ impl<'a> RepairCommand<'a> {
 
 impl RepairError {
     pub fn hint(&self) -> String {
-        let verbs = VERBS.map(|(verb, _)| verb);
+        let verbs = VERBS.map(|(verb, ..)| verb);
         match self {
             Self::UnknownVerb(verb) => did_you_mean(verb, verbs)
                 .unwrap_or_else(|| format!("write one of {}", verbs.join(", "))),
-            Self::Arguments { repair, .. } => match repair {
-                Repair::Start | Repair::Restart | Repair::Revive | Repair::Heal => {
-                    "name one unit, and then only absolute paths"
-                }
-                Repair::StartWith => "name the program that starts the service",
-                Repair::StartContainer | Repair::Undo => "it takes none",
+            Self::Arguments { repair, .. } => match repair.scope {
+                Scope::Named => "name one unit, and then only absolute paths",
+                Scope::Program => "name the program that starts the service",
+                Scope::Found => "it takes none",
             }
             .to_owned(),
         }
@@ -121,13 +133,12 @@ impl RepairError {
 
 /// Whether it is `hearten repair heal`, and asks no one.
 pub fn heals_unasked(step: &Step) -> bool {
-    step.repair() == Some(Repair::Heal) && step.approve.is_none()
+    step.repair().is_some_and(|it| it.heals && it.action == Restart) && step.approve.is_none()
 }
 
 /// Whether it is `hearten repair heal` without a unit.
 pub fn is_for_backend(step: &Step) -> bool {
-    let command = step.action.command().and_then(RepairCommand::of);
-    command.is_some_and(|it| it.repair() == Some(Repair::Heal) && it.arguments.is_empty())
+    step.repair().is_some_and(|it| it.heals && it.scope == Scope::Found)
 }
 
 /// Whether it can only act if its host has found a change or a backend.
@@ -143,5 +154,26 @@ pub fn repair_kind(step: &Step) -> Option<RepairKind> {
 
 /// Whether it is `hearten repair revive` with a question. That also moves a file aside which a boot has left in its way.
 pub fn moves_leftover(step: &Step) -> bool {
-    step.repair() == Some(Repair::Revive) && step.approve.is_some()
+    step.repair().is_some_and(|it| it.heals && it.action == Start) && step.approve.is_some()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn verb_and_arguments_give_the_action_and_the_scope() {
+        let meaning = |line: &str| {
+            let words =
+                Vec::from_iter(REPAIR.into_iter().chain(line.split(' ')).map(str::to_owned));
+            RepairCommand::of_words(&words).checked().ok().map(|it| (it.action, it.scope, it.heals))
+        };
+        assert_eq!(meaning("restart a /etc/a"), Some((Restart, Scope::Named, false)));
+        assert_eq!(meaning("heal a"), Some((Restart, Scope::Named, true)));
+        assert_eq!(meaning("heal"), Some((Restart, Scope::Found, true)));
+        for wrong in ["start", "revive", "stop a", "start a b", "start a*", "undo a", "start-with"]
+        {
+            assert_eq!(meaning(wrong), None, "{wrong}");
+        }
+    }
 }

@@ -1,49 +1,43 @@
-//! What releases up to 0.4.0 have learned about the services of a host. Both files are JSON.
+//! The files in which releases up to 0.5.0 have kept their knowledge about the services of a host. All are JSON.
+//!
+//! Their values have the layouts of today's parts of a service, so the caller names the types.
 
 use protocol_types::{id::Name, time::Timestamp};
-use serde::{Deserialize, de::IgnoredAny};
+use serde::Deserialize;
 use std::collections::BTreeMap;
 
-/// `services.json`. The roles, ports, errors and site of an entry have the layout of today's good state.
+/// The paths begin in the data directory.
+pub const SERVICES: &str = "services.json";
+/// Each of these is a [`Part`].
+pub const FILES: &str = "changes/services.json";
+pub const INCIDENTS: &str = "changes/incidents.json";
+pub const USELESS: &str = "changes/useless.json";
+
+#[derive(Debug, Deserialize)]
+pub struct Services<Id: Ord, Life, Watch> {
+    pub boot: String,
+    pub services: BTreeMap<Id, Life>,
+    /// Release 0.5.0 has added it.
+    pub watch: Option<Watch>,
+}
+
+/// Before that, the roles, ports, errors and site of the good state were part of a life.
 #[derive(Debug, Deserialize)]
 #[serde(bound = "Good: Deserialize<'de> + Default")]
-pub struct Services<Good> {
-    services: BTreeMap<String, Service<Good>>,
-    watch: Option<IgnoredAny>,
+pub struct LifeWith<Good> {
+    #[serde(default)]
+    pub expected: Good,
 }
 
 #[derive(Debug, Deserialize)]
-struct Service<Good> {
-    #[serde(default)]
-    expected: Good,
+pub struct Part<T> {
+    pub value: T,
 }
 
-impl<Good> Services<Good> {
-    /// The good state of each service. `None` if a later release has written the file.
-    pub fn good_states(self) -> Option<BTreeMap<String, Good>> {
-        let states = self.services.into_iter().map(|(key, it)| (key, it.expected));
-        self.watch.is_none().then(|| states.collect())
-    }
-}
-
-/// The file at [`Incidents::PATH`].
+/// [`INCIDENTS`] up to 0.4.0.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub struct Incidents {
-    value: Open,
-}
-
-#[derive(Debug, Default, Deserialize)]
-struct Open {
-    failures: Option<BTreeMap<Name, (Timestamp, Timestamp)>>,
-}
-
-impl Incidents {
-    /// From the folder of `services.json`.
-    pub const PATH: &str = "changes/incidents.json";
-
+pub struct Failures {
     /// For each failing check, when it last passed, and when it failed.
-    pub fn failures(self) -> BTreeMap<Name, (Timestamp, Timestamp)> {
-        self.value.failures.unwrap_or_default()
-    }
+    pub failures: BTreeMap<Name, (Timestamp, Timestamp)>,
 }

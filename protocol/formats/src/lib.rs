@@ -11,7 +11,7 @@
 //! - [`records`]: which format can hold a record.
 //! - [`schedules`]: the periods of a maintenance, as each format computes them.
 //! - [`format_1`]: the ledger of the first release.
-//! - [`host_records`]: what a host has learned about its services.
+//! - [`host_records`]: the files in which a host knew its services.
 //! - [`cover`]: the backups that hid a ledger in another one.
 
 pub mod attempts;

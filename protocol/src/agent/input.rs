@@ -10,6 +10,7 @@ use crate::{
         attempt_report::{AttemptReport, EvidenceSummary},
     },
     types::{
+        health_report::Observation,
         id::{IncidentId, Labels, Name, PeerId, RaftId},
         operators::Trust,
         peer_info::PeerInfo,
@@ -171,18 +172,6 @@ pub enum Input {
     LocalStartsSaved(Result<(), String>),
     /// An outage needs new results of these checks.
     ChecksDue(Vec<Name>),
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Observation {
-    /// The service has crashed, and nothing else starts it again.
-    Crash,
-    /// The connection was refused.
-    Refusal,
-    /// All that the pattern of the check covers now.
-    Items(Vec<String>),
-    /// The service is not ready yet. The driver passes this on with the result of the run.
-    Starting,
 }
 
 #[derive(Debug, Clone)]

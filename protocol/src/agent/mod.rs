@@ -70,10 +70,11 @@ mod work_orders;
 mod worker_checks;
 
 pub use delivery_error::{DeliveryError, RetryAfter};
-pub use input::{AgentConfig, Input, LocalPolicy, Observation, RaftStatus};
+pub use input::{AgentConfig, Input, LocalPolicy, RaftStatus};
 pub use output::{
     Assignment, Notification, OtherNotice, Output, PendingFact, Proposal, Work, WorkOrder,
 };
+pub use protocol_types::health_report::Observation;
 
 use crate::{
     ledger::{Ledger, clock_correction::Correction},

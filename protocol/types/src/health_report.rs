@@ -21,6 +21,19 @@ pub const SUMMARY_BYTES_MAX: usize = 200;
 /// The summary of an `unknown` verdict begins with this while the service is starting.
 pub const STARTING: &str = "starting: ";
 
+/// What else the run of a check has found.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Observation {
+    /// The service has crashed, and nothing else starts it again.
+    Crash,
+    /// The connection was refused.
+    Refusal,
+    /// All that the pattern of the check covers now.
+    Items(Vec<String>),
+    /// The service is not ready yet. The driver passes this on with the result of the run.
+    Starting,
+}
+
 /// The fact with the number of checks that did not fit into a report.
 pub const CHECKS_OMITTED: &str = "checks_omitted";
 

@@ -4,29 +4,30 @@ use crate::life::{
     ANSWERS_WITHIN, Ending, Phase, Sample, ServiceFacts, ServiceHistory, ServiceState,
 };
 use protocol_types::verdict::Verdict;
+use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 /// A check about a unit has not passed, or the unit is not active.
 #[derive(Debug, Clone, Copy)]
-pub struct UnitLook<'a> {
-    pub facts: &'a ServiceFacts,
-    pub history: &'a ServiceHistory,
-    pub started: Duration,
+pub(crate) struct UnitLook<'a> {
+    pub(crate) facts: &'a ServiceFacts,
+    pub(crate) history: &'a ServiceHistory,
+    pub(crate) started: Duration,
     /// Its unit file or its program no longer exists.
-    pub is_gone: bool,
+    pub(crate) is_gone: bool,
     /// Another instance of the same template runs.
-    pub has_sibling: bool,
-    pub result: Verdict,
+    pub(crate) has_sibling: bool,
+    pub(crate) result: Verdict,
     /// A user has written the check for this one unit.
-    pub is_written: bool,
+    pub(crate) is_written: bool,
     /// The check asks the manager, and not the service.
-    pub asks_manager: bool,
+    pub(crate) asks_manager: bool,
     /// The result only counts if the processes are frozen.
-    pub is_suspicion: bool,
+    pub(crate) is_suspicion: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
-pub enum UnitFinding {
+pub(crate) enum UnitFinding {
     Uninstalled,
     /// A blue-green switch and scaling down both retire an instance.
     Retired,
@@ -35,15 +36,17 @@ pub enum UnitFinding {
     Known(Sample),
 }
 
-impl UnitLook<'_> {
-    /// Only then does [`Self::has_sibling`] matter.
-    pub fn may_be_retired(&self) -> bool {
-        matches!(self.facts.phase, Phase::Ended(end) if end.is_intended())
-            && self.history.ending != Some(Ending::ByItself)
-            && !self.facts.is_named
+impl ServiceFacts {
+    /// Only then does it matter whether another instance of its template runs.
+    pub fn may_be_retired(&self, history: &ServiceHistory) -> bool {
+        matches!(self.phase, Phase::Ended(end) if end.is_intended())
+            && history.ending != Some(Ending::ByItself)
+            && !self.is_named
     }
+}
 
-    pub fn judge(&self, now: Duration) -> UnitFinding {
+impl UnitLook<'_> {
+    pub(crate) fn judge(&self, now: Duration) -> UnitFinding {
         let (Self { facts, history, is_written, .. }, should_run) =
             (*self, self.history.expected.should_run);
         let state = if self.asks_manager {
@@ -66,7 +69,7 @@ impl UnitLook<'_> {
         };
         if is_switched_off && self.is_gone {
             UnitFinding::Uninstalled
-        } else if self.has_sibling && self.may_be_retired() {
+        } else if self.has_sibling && facts.may_be_retired(history) {
             UnitFinding::Retired
         } else if self.is_suspicion
             && runs
@@ -83,7 +86,7 @@ impl UnitLook<'_> {
 }
 
 /// Why a manager doesn't list a program.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Unlisted {
     Removed,
     /// The manager runs, but can't be asked.
@@ -94,7 +97,7 @@ pub enum Unlisted {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ProgramFinding {
+pub(crate) enum ProgramFinding {
     NotMissed,
     /// Its manager may be restarting.
     Awaited,
@@ -103,7 +106,7 @@ pub enum ProgramFinding {
 }
 
 impl Unlisted {
-    pub fn judge(self, should_run: bool, lasted: Duration) -> ProgramFinding {
+    pub(crate) fn judge(self, should_run: bool, lasted: Duration) -> ProgramFinding {
         match self {
             Self::Removed | Self::UnitIsDown => ProgramFinding::NotMissed,
             Self::ManagerIsGone if !should_run => ProgramFinding::NotMissed,

@@ -1,7 +1,7 @@
 //! The one decision about each start, restart and reload of `hearten repair`.
 //!
 //! Unless a person has approved this very step, it answers four questions. Is the service meant to run? What would it
-//! load? What would it cut? Would it help? Some facts are slow to get, so [`Case::decide`] names the one that it needs
+//! load? What would it cut? Would it help? Some facts are slow to get, so the gate names the one that it needs
 //! next, and the host asks again with that. A fact that stays unknown leads to a question.
 
 pub use crate::reason_to_ask::{Rival, Unloaded};
@@ -12,13 +12,14 @@ use crate::{
     reason_to_ask::ReasonToAsk,
 };
 use protocol_types::healing::LeftDown;
+use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 /// After this time, someone may be working on a crashed service, without having stopped it.
 const CRASH_IS_NEW_FOR: Duration = Duration::from_secs(86_400);
 const DATABASE_CRASH_IS_NEW_FOR: Duration = Duration::from_secs(300);
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Wish {
     Start,
     Restart,
@@ -27,7 +28,7 @@ pub enum Wish {
     LoadUndo,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Consent {
     None,
     /// No one has seen this question. The approval takes the place of the proof that the service serves no one.
@@ -37,7 +38,7 @@ pub enum Consent {
     Person,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Fact<T> {
     /// The host has not looked yet.
     #[default]
@@ -54,7 +55,7 @@ impl<T> From<Result<T, String>> for Fact<T> {
 }
 
 /// The facts that the gate can ask for. Each is a field of [`Evidence`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Question {
     Rivals,
     Unloaded,
@@ -66,7 +67,7 @@ pub enum Question {
     LastLook,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Evidence {
     pub rivals: Fact<Option<Rival>>,
     pub unloaded: Fact<Option<Unloaded>>,
@@ -81,7 +82,7 @@ pub struct Evidence {
     pub last_look: Fact<LastLook>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Suspension {
     BySignal,
     /// It is a job in the terminal of a person.
@@ -89,7 +90,7 @@ pub enum Suspension {
 }
 
 /// The others that a restart would end or cut off.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Tenants {
     /// Sessions or programs, or a process that its manager doesn't know. They end with a frozen server at most.
     Guests,
@@ -99,17 +100,17 @@ pub enum Tenants {
     Network(String),
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failure {
     pub stall: Stall,
     /// One of its processes has used up its descriptors or its memory.
     pub is_spent: bool,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LastLook {
     pub is_same_run: bool,
-    /// No one has paused the host, or has frozen the repairs.
+    /// No pause, freeze or maintenance holds back the repairs of the host.
     pub is_free_to_act: bool,
     /// Why it no longer counts as failing.
     pub recovery: Option<ReasonToAsk>,
@@ -117,7 +118,7 @@ pub struct LastLook {
 
 /// What its settings say about a start, apart from its [`Purpose`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Intent {
+pub(crate) enum Intent {
     /// It has had a port or a socket unit, or it starts at boot.
     Lasting,
     Unstated,
@@ -127,25 +128,25 @@ pub enum Intent {
 
 /// A step right before it acts.
 #[derive(Debug, Clone)]
-pub struct Case {
-    pub wish: Wish,
-    pub consent: Consent,
+pub(crate) struct Case {
+    pub(crate) wish: Wish,
+    pub(crate) consent: Consent,
     /// The step is `revive` or `heal`.
-    pub heals: bool,
+    pub(crate) heals: bool,
     /// The mesh has `ask_before_healing`.
-    pub asks_first: bool,
+    pub(crate) asks_first: bool,
     /// A person has paused the host, or started maintenance, since the end of the service.
-    pub was_paused: bool,
-    pub state: ServiceState,
-    pub facts: ServiceFacts,
-    pub history: ServiceHistory,
-    pub intent: Intent,
-    pub left_down: Option<LeftDown>,
-    pub evidence: Evidence,
+    pub(crate) was_paused: bool,
+    pub(crate) state: ServiceState,
+    pub(crate) facts: ServiceFacts,
+    pub(crate) history: ServiceHistory,
+    pub(crate) intent: Intent,
+    pub(crate) left_down: Option<LeftDown>,
+    pub(crate) evidence: Evidence,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Permit {
+pub(crate) enum Permit {
     /// What the step has wished for.
     Wish,
     /// Its suspended processes may go on, which loses nothing.
@@ -153,7 +154,7 @@ pub enum Permit {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Halt {
+pub(crate) enum Halt {
     Need(Question),
     Ask(ReasonToAsk),
 }
@@ -189,7 +190,7 @@ pub const fn is_untouchable(state: ServiceState) -> bool {
 }
 
 impl Case {
-    pub fn decide(&self) -> Result<Permit, Halt> {
+    pub(crate) fn decide(&self) -> Result<Permit, Halt> {
         let is_foreign = self.consent == Consent::StandingApproval { names_service: false };
         ask_if(is_foreign, ReasonToAsk::NotCovered)?;
         match self.wish {

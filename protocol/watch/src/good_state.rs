@@ -1,6 +1,7 @@
 //! How a service or a site last worked. It is stored on the host as JSON, so a new field needs a default.
 
 use crate::{
+    ServiceId,
     life::{KnownRoles, SiteHistory, ports::KnownPorts},
     logged::Shape,
     rules::timers::Timers,
@@ -22,8 +23,8 @@ pub struct GoodState {
     pub(crate) addresses: BTreeMap<SocketAddr, Duration>,
     pub(crate) errors: UsualErrors,
     pub(crate) site: SiteHistory,
-    /// For a site: the key of its web server, and an error in its log that an operator has accepted.
-    pub(crate) server: String,
+    /// For a site: its web server, and an error in its log that an operator has accepted.
+    pub(crate) server: ServiceId,
     pub(crate) accepted_error: String,
     pub(crate) title: String,
     /// When it has last answered our own request.

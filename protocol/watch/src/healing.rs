@@ -1,12 +1,12 @@
 //! Says whether a running service fails all its clients, as far as checks and logs show that. The gate needs this proof.
 
 use crate::{
+    CheckKind, ServiceId,
     deviation::{Deviation, LOADS_WITHIN, Signal},
     reason_to_ask::ReasonToAsk,
     requests::{ALL, GAVE_UP, Tally},
     results::Results,
     rules::state::Service,
-    sample::CheckKind,
 };
 use protocol_changes::earlier;
 use protocol_types::{
@@ -14,6 +14,7 @@ use protocol_types::{
     service_status::ServiceStatus,
     time::{Now, Timestamp},
 };
+use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, time::Duration};
 
 /// A failure so soon after a start is a failure of that start.
@@ -26,18 +27,17 @@ const WORK_COUNTS_FOR: Duration = Duration::from_secs(20);
 const ANSWER_COUNTS_FOR: Duration = Duration::from_secs(3);
 
 /// A running service, as the host knows it right before a restart.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Suspect {
-    pub name: String,
-    /// In the history. Only that of a container differs from its name.
-    pub key: String,
+    /// The search for the cause doesn't know the engine of a container. The host adds that with the facts about the run.
+    pub id: ServiceId,
     pub started: Duration,
     /// It has taken a connection since its start.
     pub has_served: bool,
     /// All sites that it stands behind.
     pub sites: Vec<String>,
     /// Their server.
-    pub proxy: Option<String>,
+    pub proxy: Option<ServiceId>,
     pub is_only_backend: bool,
     /// The check of its health address or of its container's health, if that is what has failed.
     pub probe: Option<Name>,
@@ -45,7 +45,7 @@ pub struct Suspect {
 }
 
 /// How a service fails all its clients.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Stall {
     Errors,
     Silence,
@@ -56,13 +56,14 @@ type Evidence = Result<(Stall, Duration), ReasonToAsk>;
 
 /// Only evidence from after `since` shows that it still fails.
 pub(crate) fn stall_of(
-    (services, results): (&BTreeMap<String, Service>, &Results),
+    (services, results): (&BTreeMap<ServiceId, Service>, &Results),
     suspect: &Suspect,
     since: Duration,
     now: Now,
 ) -> Result<Stall, ReasonToAsk> {
-    let own = services.get(&suspect.key);
-    let sites = suspect.sites.iter().filter_map(|url| Some((url, services.get(url)?)));
+    let own = services.get(&suspect.id);
+    let sites =
+        suspect.sites.iter().filter_map(|url| Some((url, services.get(&ServiceId::site(url))?)));
     let sites = sites.filter(|(_, it)| it.good.site.normal.is_some_and(|status| status < 500));
     let mut found =
         Vec::from_iter(sites.map(|(url, site)| of_site(url, site, results, suspect, since, now)));
@@ -94,24 +95,24 @@ pub(crate) fn stall_of(
 }
 
 pub(crate) fn tally_of(
-    (services, results): (&BTreeMap<String, Service>, &Results),
+    (services, results): (&BTreeMap<ServiceId, Service>, &Results),
     suspect: &Suspect,
     now: Now,
 ) -> Tally {
-    let proxy = suspect.proxy.as_ref().filter(|it| **it != suspect.key);
+    let proxy = suspect.proxy.as_ref().filter(|it| **it != suspect.id);
     let log = proxy.and_then(|it| services.get(it)).map(|it| &it.recent);
-    let visits =
-        suspect.sites.iter().filter_map(|url| Some(services.get(url)?.recent.tally.probes));
+    let visits = suspect
+        .sites
+        .iter()
+        .filter_map(|url| Some(services.get(&ServiceId::site(url))?.recent.tally.probes));
     let probes = results.0.values().filter(|it| {
-        matches!(it.kind, CheckKind::Probe | CheckKind::Written) && it.service == suspect.name
+        matches!(it.kind, CheckKind::Probe | CheckKind::Written) && it.service == suspect.id.name
     });
     let success_at = log.and_then(|it| it.success_at);
     Tally {
         probes: visits.chain(probes.map(|it| it.latest.runs)).fold(0, u32::wrapping_add),
         has_new_success: success_at.is_some_and(|at| now.mono < at + WORK_COUNTS_FOR),
-        has_own_log: services
-            .get(&suspect.key)
-            .is_some_and(|it| it.recent.had_request_at.is_some()),
+        has_own_log: services.get(&suspect.id).is_some_and(|it| it.recent.had_request_at.is_some()),
         ..log.map(|it| it.tally).unwrap_or_default()
     }
 }
@@ -135,8 +136,10 @@ fn of_site(
         500 => Stall::Errors,
         _ => return Err(ReasonToAsk::AnswersOnPurpose),
     };
-    let check =
-        results.0.values().find(|it| it.kind == CheckKind::Site && it.key.as_deref() == Some(url));
+    let check = results
+        .0
+        .values()
+        .find(|it| it.kind == CheckKind::Site && it.id.as_ref().is_some_and(|it| it.name == url));
     if site.good.has_needed_help {
         Err(ReasonToAsk::NeededHelp)
     } else if check.and_then(|it| it.proven_at) <= Some(date_of(suspect.started, now)) {

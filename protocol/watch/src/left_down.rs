@@ -2,6 +2,7 @@
 
 use crate::life::{Ending, Phase, Purpose, ServiceFacts, ServiceHistory};
 use protocol_types::healing::LeftDown;
+use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 /// Other units and scripts can start it so long after the boot.
@@ -15,29 +16,33 @@ const EXIT_WAITS: Duration = Duration::from_secs(120);
 const BOOTS_WITHIN: Duration = Duration::from_secs(180);
 
 /// Whether a failed start may only lack a mount or a backend that the boot has yet to bring. A repair would come too early.
-pub fn awaits_boot(history: &ServiceHistory, booting_for: Option<Duration>) -> bool {
+pub(crate) fn awaits_boot(history: &ServiceHistory, booting_for: Option<Duration>) -> bool {
     history.expected.was_up
         && history.served_at.is_none()
         && booting_for.is_some_and(|it| it < BOOTS_WITHIN)
 }
 
-#[derive(Debug, Clone, Copy)]
-pub struct DownLook<'a> {
-    pub facts: &'a ServiceFacts,
-    pub history: &'a ServiceHistory,
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DownFacts {
     pub starts_at_boot: bool,
     /// The latest start in this boot.
     pub started: Option<Duration>,
     /// When the boot was complete.
     pub booted: Option<Duration>,
     pub has_exited_with_zero: bool,
-    /// Its files, or those of a unit that it needs, were replaced since its stop. No package manager runs any more.
-    pub is_updated: bool,
+    /// It can't be enabled.
+    pub is_static: bool,
+    /// The unit whose files were replaced since its stop: itself, or one that it needs. No package manager runs any more.
+    pub updated: Option<String>,
 }
 
-impl DownLook<'_> {
-    pub fn judge(&self, now: Duration) -> Option<LeftDown> {
-        let Self { facts, history, .. } = *self;
+impl DownFacts {
+    pub(crate) fn judge(
+        &self,
+        facts: &ServiceFacts,
+        history: &ServiceHistory,
+        now: Duration,
+    ) -> Option<LeftDown> {
         let Phase::Ended(end) = facts.phase else { return None };
         if facts.is_masked || !matches!(facts.purpose, Purpose::Permanent | Purpose::Unclear) {
             return None;
@@ -47,7 +52,7 @@ impl DownLook<'_> {
             let has_exited = history.ending == Some(Ending::ByItself) && self.has_exited_with_zero;
             // Docker has no port, and a socket can start it. Its containers still need it.
             return if self.starts_at_boot
-                && self.is_updated
+                && self.updated.is_some()
                 && history.was_stopped_in_update == Some(true)
             {
                 Some(LeftDown::Update)
@@ -97,22 +102,22 @@ mod tests {
             has("stopped").then_some(Ending::Stopped).or(has("exited").then_some(Ending::ByItself));
         let purpose = if has("job") { Purpose::Job } else { Purpose::Permanent };
         let (is_masked, is_disabled) = (has("masked"), !has("enabled"));
-        let look = DownLook {
-            facts: &ServiceFacts {
-                phase: Phase::Ended(end),
-                purpose,
-                is_masked,
-                is_disabled,
-                is_named: false,
-            },
-            history: &history,
+        let facts = ServiceFacts {
+            phase: Phase::Ended(end),
+            purpose,
+            is_masked,
+            is_disabled,
+            is_named: false,
+        };
+        let look = DownFacts {
             starts_at_boot: has("enabled"),
             started: has("at-boot").then_some(seconds(5)).or(has("later").then_some(seconds(90))),
             booted: Some(seconds(10)),
             has_exited_with_zero: has("exited"),
-            is_updated: has("replaced"),
+            is_static: false,
+            updated: has("replaced").then(String::new),
         };
-        look.judge(seconds(400))
+        look.judge(&facts, &history, seconds(400))
     }
 
     #[test]

@@ -2,17 +2,18 @@
 //!
 //! The host samples, stores and acts. This crate reads no clock and no file, so tests replay recorded inputs.
 //!
-//! - `sample` has the inputs. `logged` finds errors, shapes of lines and `requests` in logs.
-//! - [`life`] says whether a service has crashed, was stopped, loops or is frozen.
+//! - `input` has the inputs and the outputs, and `id` the name of a service.
+//! - `sample` has what a running service does. `logged` finds errors, shapes of lines and `requests` in logs.
+//! - [`life`] says whether a service has crashed, was stopped, loops or is frozen. [`looks`] makes a `finding` of that.
 //! - `good_state` is how a service last worked.
 //! - `rules` compare a sample with that state. Each difference is a `deviation`, which only evidence of health ends.
 //! - `service` applies the rules, and returns the `health` of a service.
 //! - `absence` says whether a unit or a program that doesn't run is missed, and `left_down` why a unit is down.
 //!   `removal` says the same about a container that is gone, and `swarm` about a service of Swarm.
 //! - `results` follows the checks, and holds back doubtful all-clears. `outage` finds the failures that belong together.
-//! - `search` says where to look for the cause, and whose restart could help.
+//! - `search` says where to look for the cause, and whose restart could help. `explanation` has the result, and `told` what people have got.
 //! - `repair` says which repair fits a cause, and `undo` whether an undo has helped.
-//! - `gate` decides about each start, restart and reload, or gives a `reason_to_ask`. `healing` has the proof that a service
+//! - `gate` decides about each `step` that starts, restarts or reloads, or gives a `reason_to_ask`. `healing` has the proof that a service
 //!   fails all its clients. `progress`, `hanging_requests` and `traffic` find the signs of work.
 //! - `risks` finds the faults that a boot, a date or a full disk will show.
 //! - `past` remembers how earlier outages have ended.
@@ -20,14 +21,19 @@
 
 mod absence;
 mod deviation;
+mod explanation;
+mod finding;
 pub mod gate;
 mod good_state;
 mod hanging_requests;
 mod healing;
 mod health;
+mod id;
+mod input;
 mod left_down;
 pub mod life;
 mod logged;
+pub mod looks;
 mod outage;
 mod past;
 mod progress;
@@ -41,26 +47,31 @@ mod rules;
 mod sample;
 mod search;
 mod service;
+mod step;
 mod swarm;
 #[cfg(test)]
 mod tests;
+mod told;
 mod traffic;
 mod undo;
 mod watch;
 
-pub use absence::{ProgramFinding, UnitFinding, UnitLook, Unlisted};
+pub use absence::Unlisted;
 pub use deviation::Client;
+pub use explanation::Explanation;
+pub use finding::{Finding, Source};
 pub use good_state::GoodState;
 pub use hanging_requests::{Thread, Wait, Waits};
 pub use healing::{Stall, Suspect};
 pub use health::{Effect, Fault, Health};
-pub use left_down::{DownLook, awaits_boot};
+pub use id::{ServiceId, ServiceKind, is_program};
+pub use input::{Act, Ask, CheckKind, CheckResult, Input, MeshFacts, Output, Searched, Target};
+pub use left_down::DownFacts;
 pub use logged::{Logged, Shape};
 pub use outage::KnownOutage;
 pub use progress::{Look, Progress};
 pub use reason_to_ask::{ReasonToAsk, Sign};
-pub use removal::{Files, Removal, RemovalLook};
-pub use repair::{ChangeEvidence, fit_repair, fit_restart};
+pub use removal::Files;
 pub use requests::Tally;
 pub use results::Times;
 pub use risks::{
@@ -71,8 +82,8 @@ pub use risks::{
 };
 pub use rules::{site::NextVisit, timers::Timer};
 pub use sample::{
-    Cause, CheckKind, CheckResult, Clients, Complaint, DownBackend, Input, Loads, PortSample,
-    Reach, Run, Sample, SiteSample, Visit, WorkSample,
+    Clients, Complaint, DownBackend, Loads, PortSample, Reach, Run, Sample, SiteSample, Visit,
+    WorkSample,
 };
 pub use search::{
     Search,
@@ -83,7 +94,9 @@ pub use search::{
     routes::{Backend, ServerKind, SiteRoute},
     trail::Dependency,
 };
-pub use swarm::{SwarmTask, TaskState, judge_replicas};
+pub use step::Step;
+pub use swarm::{SwarmTask, TaskState};
+pub use told::Told;
 pub use traffic::Traffic;
 pub use undo::{Decision, Harm, Proof, Recovery};
-pub use watch::Watch;
+pub use watch::{Watch, checked::Inquiry};

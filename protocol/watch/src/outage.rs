@@ -3,11 +3,11 @@
 //! A service that only passes errors on waits for the checks of its backends. So the deepest failure gets the incident.
 
 use crate::{
+    CheckKind, ServiceId,
     deviation::{Deviation, SAMPLE_EVERY, Signal},
     life::SiteAnswer,
     results::{Check, Results},
     rules::state::Service,
-    sample::CheckKind,
 };
 use protocol_types::{
     id::Name,
@@ -75,7 +75,7 @@ fn has_same_command(one: &Check, other: &Check) -> bool {
 }
 
 fn name_of_site(check: &Check) -> Option<&str> {
-    Some(check.key.as_deref()?.split_once("://")?.1)
+    Some(check.id.as_ref()?.name.split_once("://")?.1)
 }
 
 /// Each site of a server can fail for its own reason. With and without TLS, it is the same site.
@@ -182,10 +182,11 @@ pub(crate) fn awaited<'a>(
 }
 
 /// The log of a proxy can show an outage before the check of the site does. Only that check leads to the backend.
-pub(crate) fn awaits_site(services: &BTreeMap<String, Service>, own: &Check, now: Now) -> bool {
+pub(crate) fn awaits_site(services: &BTreeMap<ServiceId, Service>, own: &Check, now: Now) -> bool {
     let is_new = own.kind == CheckKind::Work
         && own.failed_at.is_some_and(|at| now.wall.since(at) < BACKENDS_KNOWN_WITHIN);
-    let deviations = services.get(&own.service).into_iter().flat_map(|it| &it.deviations.0);
+    let deviations =
+        own.id.iter().filter_map(|it| services.get(it)).flat_map(|it| &it.deviations.0);
     let errors = deviations.filter(|it| matches!(it.signal, Signal::Route(_)) && it.is_confirmed);
     let began = errors.map(Deviation::since).min();
     let is_open = |site: &Service| match site.deviations.get(&Signal::Answer) {
@@ -200,7 +201,8 @@ pub(crate) fn awaits_site(services: &BTreeMap<String, Service>, own: &Check, now
         && services
             .values()
             .filter(|it| {
-                it.good.server == own.service && now.wall.since(it.seen_at) < BACKENDS_KNOWN_WITHIN
+                it.good.server.name == own.service
+                    && now.wall.since(it.seen_at) < BACKENDS_KNOWN_WITHIN
             })
             .any(is_open)
 }

@@ -8,6 +8,7 @@ use crate::{
     rules::timers::Timer,
     traffic::Traffic,
 };
+use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::SocketAddr,
@@ -50,7 +51,7 @@ pub struct Look {
 }
 
 /// What its processes have done while the host has watched them.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {
     pub observed_for: Duration,
     pub cpu_time: Duration,

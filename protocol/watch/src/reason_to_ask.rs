@@ -1,10 +1,11 @@
 //! Why a person has to decide about a start, a restart or a reload.
 
 use crate::life::ServiceState;
+use serde::{Deserialize, Serialize};
 use std::{fmt, net::SocketAddr};
 
 /// The text follows the name of the service.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ReasonToAsk {
     /// With the reason why a fact is missing.
     Unknown(String),
@@ -46,20 +47,20 @@ pub enum ReasonToAsk {
 }
 
 /// Another unit that is in the way of its start.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Rival {
     Missing(String),
     Conflicting(String),
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Unloaded {
     Change(String),
     /// Its installation has stopped halfway.
     Package(String),
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Sign {
     Traced,
     /// It is ready to run, although it may get no processor.

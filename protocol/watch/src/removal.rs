@@ -4,13 +4,14 @@
 
 use crate::life::expectations::ContainerOrigin;
 use protocol_types::time::Timestamp;
+use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 /// A deploy with new names starts the next container at most this long before it removes the old one.
 const DEPLOY_TAKES: Duration = Duration::from_secs(3_600);
 
 /// The state of the Compose files of a container.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Files {
     Same,
     Edited,
@@ -18,21 +19,21 @@ pub enum Files {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub struct RemovalLook<'a> {
-    pub origin: &'a ContainerOrigin,
-    pub files: Files,
+pub(crate) struct RemovalLook<'a> {
+    pub(crate) origin: &'a ContainerOrigin,
+    pub(crate) files: Files,
     /// The containers that run now.
-    pub running: &'a [ContainerOrigin],
+    pub(crate) running: &'a [ContainerOrigin],
     /// All containers that should run, whether they exist or not.
-    pub expected: &'a [ContainerOrigin],
+    pub(crate) expected: &'a [ContainerOrigin],
     /// `down` also removes the networks of a project, and an updater doesn't.
-    pub has_lost_network: bool,
+    pub(crate) has_lost_network: bool,
     /// Another check already reports that clients miss its port.
-    pub is_reported: bool,
+    pub(crate) is_reported: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Removal {
+pub(crate) enum Removal {
     /// It is no longer watched.
     Retired,
     /// Its whole project was taken down.
@@ -46,7 +47,7 @@ fn project(origin: &ContainerOrigin) -> Option<&String> {
 }
 
 impl RemovalLook<'_> {
-    pub fn judge(&self, now: Timestamp) -> Removal {
+    pub(crate) fn judge(&self, now: Timestamp) -> Removal {
         let own = self.origin;
         let takes_over = |it: &ContainerOrigin| {
             let is_replica = own.compose.is_some() && it.compose == own.compose;

@@ -1,8 +1,7 @@
 //! Decides whether a start or a restart can help, once the cause of a failure is known. The `gate` decides about each step.
 
-use crate::{reason_to_ask::ReasonToAsk, search::restart::RestartFindings};
+use crate::{Target, reason_to_ask::ReasonToAsk, search::restart::RestartFindings};
 use protocol_changes::Basis;
-use protocol_documents::Probe;
 use protocol_types::{
     report::{CheckDetails, SharedCause},
     service_status::ServiceStatus,
@@ -13,15 +12,15 @@ use std::time::Duration;
 const FIRST_RESULTS_WITHIN: Duration = Duration::from_secs(90);
 
 #[derive(Debug, Clone, Copy)]
-pub struct ChangeEvidence {
-    pub basis: Basis,
-    pub has_differences: bool,
+pub(crate) struct ChangeEvidence {
+    pub(crate) basis: Basis,
+    pub(crate) has_differences: bool,
     /// A step has begun the latest run, and that run has never served.
-    pub was_begun_in_vain: bool,
+    pub(crate) was_begun_in_vain: bool,
 }
 
 /// Rules out the start of a service that its own change has broken. Returns whether one result is then enough.
-pub fn fit_repair(
+pub(crate) fn fit_repair(
     details: &mut CheckDetails,
     ChangeEvidence { basis, has_differences, was_begun_in_vain }: ChangeEvidence,
 ) -> bool {
@@ -42,20 +41,20 @@ pub fn fit_repair(
 }
 
 /// Names the service whose restart could end the errors of a check, which has failed for `lasted`.
-pub fn fit_restart(
+pub(crate) fn fit_restart(
     details: &mut CheckDetails,
-    probe: &Probe,
+    target: Target,
     found: Option<&RestartFindings>,
     lasted: Duration,
 ) {
-    let is_unhealthy = matches!(probe, Probe::Container(_))
-        && details.status == Some(ServiceStatus::AnswersWrongly);
-    let has_only_errors = details.fails_visitors || is_unhealthy || matches!(probe, Probe::Site(_));
+    let is_unhealthy =
+        target == Target::Engine && details.status == Some(ServiceStatus::AnswersWrongly);
+    let has_only_errors = details.fails_visitors || is_unhealthy || target == Target::Site;
     let found = found.filter(|_| has_only_errors);
     details.is_searching |= lasted < FIRST_RESULTS_WITHIN
         && found.is_some_and(|it| it.reason_to_ask == Some(ReasonToAsk::NotYet));
     // The step looks at a starting backend again.
     let fits =
         found.filter(|it| matches!(it.reason_to_ask, None | Some(ReasonToAsk::StartingBackend(_))));
-    details.restart_of = fits.map(|it| it.suspect.name.clone()).unwrap_or_default();
+    details.restart_of = fits.map(|it| it.suspect.id.name.clone()).unwrap_or_default();
 }

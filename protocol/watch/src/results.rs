@@ -4,10 +4,11 @@
 //! moment. Such a result must last before it ends an incident.
 
 use crate::{
+    CheckKind, CheckResult, Finding, ServiceId,
     health::{Effect, Fault, Health},
     life::ANSWERS_WITHIN,
     past::Past,
-    sample::{Cause, CheckKind, CheckResult},
+    watch::checked::Inquiry,
 };
 use protocol_types::{
     healing::Cure,
@@ -17,7 +18,10 @@ use protocol_types::{
     verdict::Verdict,
 };
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// Two checks notice one event within this time, and each runs again within it.
 const NOTICED_WITHIN: Duration = Duration::from_secs(90);
@@ -45,8 +49,9 @@ pub struct Times {
 pub(crate) struct Check {
     pub(crate) kind: CheckKind,
     pub(crate) service: String,
-    /// The key of its samples.
-    pub(crate) key: Option<String>,
+    /// The service or site of its samples.
+    #[serde(rename = "key")]
+    pub(crate) id: Option<ServiceId>,
     pub(crate) well_since: Timestamp,
     pub(crate) failed_before_at: Option<Timestamp>,
     pub(crate) proven_at: Option<Timestamp>,
@@ -62,8 +67,32 @@ pub(crate) struct Check {
     pub(crate) latest: Latest,
 }
 
+/// The findings of the search for a cause.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Cause {
+    /// The services of this host that the failing one uses.
+    pub(crate) backends: BTreeSet<String>,
+    /// The service in which the cause lies.
+    pub(crate) service: Option<String>,
+    /// The digest of the change that can be undone.
+    pub(crate) change: Option<String>,
+    /// When that change has removed a file, or has changed its owner or its mode.
+    pub(crate) hidden_at: Option<Timestamp>,
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Latest {
+    /// The health in its latest sample, or the one that has replaced its result.
+    pub(crate) sampled: Option<(Health, Finding)>,
+    /// Its unit has failed, and has not been active since.
+    pub(crate) has_failed: bool,
+    /// Since when its manager has not listed its program.
+    pub(crate) unlisted_since: Option<Duration>,
+    /// A result that waits for the search for its cause.
+    pub(crate) pending: Option<CheckResult>,
+    pub(crate) inquiry: Option<Inquiry>,
+    pub(crate) cured_at: Option<Duration>,
     pub(crate) at: Option<Duration>,
     pub(crate) status: Option<ServiceStatus>,
     pub(crate) runs: u32,
@@ -81,32 +110,36 @@ pub(crate) struct Latest {
 pub(crate) struct Results(pub(crate) BTreeMap<Name, Check>);
 
 impl Check {
-    /// Returns what replaces a result that must not end its incident. `loss` has the time and the name of a damaged file.
+    /// Returns what replaces a result that must not end its incident.
+    ///
+    /// `started` is the start of the latest run of its service. `loss` has the time and the name of a damaged file.
     pub(crate) fn record(
         &mut self,
         result: &CheckResult,
+        started: Option<Duration>,
         loss: Option<&(Timestamp, String)>,
         now: Now,
     ) -> Option<Health> {
-        let fails = result.verdict == Verdict::Fail;
-        let is_stop = result.status == Some(ServiceStatus::Stopped) && !fails;
-        (self.kind, self.service, self.seen_at) = (result.kind, result.service.clone(), now.wall);
+        let Finding { verdict, ref details, .. } = result.finding;
+        let (fails, incident) = (verdict == Verdict::Fail, result.mesh.failure_opened_at);
+        let is_stop = details.status == Some(ServiceStatus::Stopped) && !fails;
+        (self.kind, self.service, self.seen_at) = (result.kind, details.service.clone(), now.wall);
         let latest = &mut self.latest;
         if latest.at.replace(now.mono).is_none() {
-            latest.is_forgotten = result.incident.is_some() && self.outage.is_none();
+            latest.is_forgotten = incident.is_some() && self.outage.is_none();
         }
-        (latest.status, latest.runs) = (result.status, latest.runs.wrapping_add(1));
+        (latest.status, latest.runs) = (details.status, latest.runs.wrapping_add(1));
         latest.failures_in_row = if fails { latest.failures_in_row.saturating_add(1) } else { 0 };
         // A container that is gone won't return by itself, so it excuses no errors of others.
-        let is_interrupted = !result.service.is_empty()
-            && (fails || (is_stop && !result.lacks_container) || result.is_starting);
+        let is_interrupted = !details.service.is_empty()
+            && (fails || (is_stop && !details.lacks_container) || details.is_starting);
         latest.interrupted_at = is_interrupted.then(|| latest.interrupted_at.unwrap_or(now.mono));
         let evidence_until = latest.evidence_until.take().unwrap_or(now.wall);
         if self.failed_at.is_none() {
-            let is_suspected = fails || result.is_confirming;
+            let is_suspected = fails || details.is_confirming;
             self.suspected_at = is_suspected.then(|| self.suspected_at.unwrap_or(now.wall));
         }
-        if result.verdict != Verdict::Pass && !is_stop {
+        if verdict != Verdict::Pass && !is_stop {
             latest.doubtful_since = None;
             latest.is_forgotten &= !fails;
             if fails && self.failed_at.is_none() {
@@ -119,7 +152,7 @@ impl Check {
         }
         // The incident is then about this very stop, which has broken a client.
         let has_only_stopped = is_stop && self.failed_at.is_none() && !self.latest.is_forgotten;
-        if !has_only_stopped && let Some(held) = self.hold(result, loss, now.mono) {
+        if !has_only_stopped && let Some(held) = self.hold(result, started, loss, now.mono) {
             return Some(held);
         }
         if is_stop {
@@ -128,12 +161,12 @@ impl Check {
             if let Some(began) = self.failed_at.take() {
                 (self.failed_before_at, self.well_since) = (Some(began), now.wall);
                 let first = self.suspected_at.take().unwrap_or(began);
-                if result.incident.is_some() || now.wall.since(began) >= DOUBTFUL_FOR {
+                if incident.is_some() || now.wall.since(began) >= DOUBTFUL_FOR {
                     self.past.add(first, now.wall, self.outage);
                 }
                 self.past.forget_try();
             }
-            self.proven_at = if result.is_absent { self.proven_at } else { Some(evidence_until) };
+            self.proven_at = if details.is_absent { self.proven_at } else { Some(evidence_until) };
             (self.has_booted, self.latest.is_forgotten) = (false, false);
         }
         None
@@ -142,10 +175,13 @@ impl Check {
     fn hold(
         &mut self,
         result: &CheckResult,
+        started: Option<Duration>,
         loss: Option<&(Timestamp, String)>,
         now: Duration,
     ) -> Option<Health> {
-        let opened_at = result.incident.filter(|_| self.kind != CheckKind::Written)?;
+        let Finding { verdict, ref details, .. } = result.finding;
+        let opened_at =
+            result.mesh.failure_opened_at.filter(|_| self.kind != CheckKind::Written)?;
         let is_passive = matches!(self.kind, CheckKind::Work | CheckKind::Program);
         let is_learned = is_passive || matches!(self.kind, CheckKind::Listener | CheckKind::Site);
         if let Some((_, file)) =
@@ -155,9 +191,9 @@ impl Check {
                 "may still fail, because {file} was damaged; if it works, close the incident"
             )));
         }
-        if result.has_no_port && result.verdict == Verdict::Pass {
+        if result.has_no_port && verdict == Verdict::Pass {
             let first = *self.latest.doubtful_since.get_or_insert(now);
-            return Some(if now < result.started.unwrap_or(first) + ANSWERS_WITHIN {
+            return Some(if now < started.unwrap_or(first) + ANSWERS_WITHIN {
                 Health::Waits("runs, but doesn't listen yet".to_owned())
             } else {
                 Health::Fails(Fault {
@@ -168,8 +204,8 @@ impl Check {
         }
         let lasts = if self.latest.is_forgotten && is_passive {
             FOUND_AGAIN_WITHIN
-        } else if result.is_absent
-            || result.verdict != Verdict::Pass
+        } else if details.is_absent
+            || verdict != Verdict::Pass
             || (self.has_booted && self.kind != CheckKind::Site)
         {
             DOUBTFUL_FOR
@@ -178,7 +214,7 @@ impl Check {
         };
         // In a crash loop, each result can come from another run.
         let first = *self.latest.doubtful_since.get_or_insert(now);
-        let since = result.started.unwrap_or(first).clamp(first, first + LOOP_SHOWS_WITHIN);
+        let since = started.unwrap_or(first).clamp(first, first + LOOP_SHOWS_WITHIN);
         (now < since + lasts).then(|| {
             Health::Waits("has failed before, and has not shown yet that it works".to_owned())
         })

@@ -1,64 +1,16 @@
-//! The inputs of the watcher. A `Duration` that is a point in time counts from the boot.
+//! The samples of a service or a site. A `Duration` that is a point in time counts from the boot.
 //!
 //! The corpus has them as JSON, so a new field needs a default.
 
 use crate::{
-    deviation::Client,
+    ServiceId,
     life::{Landing, PageFlaw, RoleMember, SiteAnswer},
     logged::{Logged, Shape},
     rules::timers::Timer,
 };
-use protocol_types::{id::Name, service_status::ServiceStatus, time::Timestamp, verdict::Verdict};
+use protocol_types::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, net::SocketAddr, time::Duration};
-
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub enum Input {
-    /// The agent has started, with the stored state.
-    Started {
-        has_booted: bool,
-    },
-    /// `key` names a service or a site across its restarts.
-    Sampled {
-        check: Name,
-        key: String,
-        sample: Sample,
-    },
-    /// A regular run of a check about a service or a disk has ended.
-    Checked {
-        check: Name,
-        result: CheckResult,
-    },
-    Explained {
-        check: Name,
-        cause: Cause,
-    },
-    /// An undo for this check has loaded its files, or a step has restarted a service for it.
-    Repaired {
-        check: Name,
-    },
-    /// This service has loaded a change since a check on another host last passed.
-    Blamed {
-        service: String,
-        client: Client,
-        host: String,
-        passed_at: Timestamp,
-    },
-    /// The state of such a client, for the check of the service.
-    Heard {
-        check: Name,
-        client: Client,
-        fails: bool,
-    },
-    /// An operator has closed an incident, so the present state is intended.
-    Accepted {
-        key: String,
-    },
-    /// If it returns, it may have other processes and ports.
-    Removed {
-        key: String,
-    },
-}
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Sample {
@@ -100,6 +52,8 @@ pub struct Run {
     pub has_test: bool,
     /// Its manager ends it after this time without a sign of life.
     pub watchdog: Option<Duration>,
+    /// Its manager doesn't follow its processes, so only this sample shows that it serves.
+    pub is_only_check: bool,
 }
 
 /// The activity of a running service since its last sample.
@@ -182,8 +136,7 @@ pub struct PortSample {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SiteSample {
-    /// The key of its web server.
-    pub server: String,
+    pub server: ServiceId,
     pub has_name: bool,
     /// The content of a site without a name may have moved to one with a name.
     pub may_have_moved: bool,
@@ -244,58 +197,4 @@ pub struct Reach {
     pub neighbor: Option<(String, bool)>,
     /// According to the rules of the firewall.
     pub is_blocked: Option<bool>,
-}
-
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum CheckKind {
-    /// It is no item of a rule, or not about a service. Its results are never changed.
-    #[default]
-    Written,
-    /// It asks the manager of the service.
-    State,
-    /// It asks the service.
-    Probe,
-    /// It compares the service with its good state, and can find it frozen.
-    Listener,
-    Program,
-    Work,
-    Site,
-}
-
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct CheckResult {
-    pub kind: CheckKind,
-    pub service: String,
-    pub verdict: Verdict,
-    pub status: Option<ServiceStatus>,
-    #[serde(default)]
-    pub is_starting: bool,
-    #[serde(default)]
-    pub is_absent: bool,
-    /// Its probe has failed, but that may still be planned work.
-    #[serde(default)]
-    pub is_confirming: bool,
-    /// Its unit runs, and listens on no port. The host only looks during an incident.
-    #[serde(default)]
-    pub has_no_port: bool,
-    #[serde(default)]
-    pub lacks_container: bool,
-    /// The start of the latest run of its service.
-    pub started: Option<Duration>,
-    /// When the open incident about its failure was opened.
-    pub incident: Option<Timestamp>,
-}
-
-/// The findings of the search for a cause.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Cause {
-    /// The services of this host that the failing one uses.
-    pub backends: BTreeSet<String>,
-    /// The service in which the cause lies.
-    pub service: Option<String>,
-    /// The digest of the change that can be undone.
-    pub change: Option<String>,
-    /// When that change has removed a file, or has changed its owner or its mode.
-    pub hidden_at: Option<Timestamp>,
 }

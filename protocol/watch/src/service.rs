@@ -134,8 +134,9 @@ pub(crate) fn accept(service: &mut Service) {
     if has_server_error(service) && service.deviations.get(&Signal::Successor).is_none() {
         return;
     }
-    let Service { good: GoodState { routes, server, accepted_error, .. }, deviations, .. } =
-        std::mem::take(service);
+    let GoodState { routes, server, accepted_error, .. } = std::mem::take(&mut service.good);
+    let deviations = std::mem::take(&mut service.deviations);
+    service.trial = None;
     service.good = GoodState { routes, server, accepted_error, ..GoodState::default() };
     service.recent = Recent { is_accepted: true, ..Recent::default() };
     for one in deviations.0 {

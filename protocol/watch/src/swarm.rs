@@ -1,6 +1,7 @@
 //! Judges a service of Swarm by its tasks. Swarm replaces those by itself, so only a service without any is down.
 
 use crate::health::{Effect, Fault, Health};
+use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 /// The tasks of a crash loop run for a shorter time.
@@ -9,7 +10,7 @@ const STABLE_AFTER: Duration = Duration::from_secs(20);
 const STARTS_WITHIN: Duration = Duration::from_secs(300);
 const FAILURES_MIN: usize = 3;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TaskState {
     /// It waits for a node, for its image or for its health check.
     Pending,
@@ -19,7 +20,7 @@ pub enum TaskState {
     Stopped,
 }
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct SwarmTask {
     pub state: TaskState,
     /// The time since it has got this state.
@@ -27,7 +28,7 @@ pub struct SwarmTask {
     pub error: String,
 }
 
-pub fn judge_replicas(desired: u64, tasks: &[SwarmTask]) -> Health {
+pub(crate) fn judge_replicas(desired: u64, tasks: &[SwarmTask]) -> Health {
     let those = |state| tasks.iter().filter(move |it| it.state == state);
     let running = those(TaskState::Running).filter(|it| it.age >= STABLE_AFTER).count();
     let failures = those(TaskState::Failed).filter(|it| it.age < STARTS_WITHIN).count();

@@ -5,11 +5,12 @@
 //! counted between two of those samples.
 
 use crate::{progress::Look, requests::Tally};
+use serde::{Deserialize, Serialize};
 
 /// Rare orders need a while to show.
 const SAMPLES_MIN: usize = 3;
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Traffic {
     /// All requests that it gets fail.
     #[default]

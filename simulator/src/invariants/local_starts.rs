@@ -5,7 +5,7 @@ use super::Observed;
 use crate::invariants::invariant::{AgentStep, Invariant};
 use protocol::{
     agent::{Output, Work},
-    document::repair::{Repair, RepairCommand},
+    document::repair::{RepairAction, RepairCommand},
     ledger::incident::Fact,
     record::local_start::LocalStart,
     types::id::{IncidentId, PeerId},
@@ -30,8 +30,7 @@ impl Invariant for LocalStarts {
             }
             let (host, replica) = (world.name(agent_step.peer), world.replica(agent_step.peer));
             let is_start = matches!(&order.work, Work::Command(command)
-                if matches!(RepairCommand::of(command).and_then(RepairCommand::repair),
-                    Some(Repair::Start | Repair::Revive | Repair::StartContainer | Repair::StartWith)));
+                if RepairCommand::of(command).and_then(RepairCommand::repair).is_some_and(|it| it.action == RepairAction::Start));
             if !is_start || order.variables.get("HEARTEN_HOST") != Some(&host) {
                 return Err(format!("{host} executes {:?} without a quorum", order.work));
             }

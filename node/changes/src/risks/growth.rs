@@ -170,7 +170,7 @@ mod tests {
             service: Service::default().into(),
             ..Running::default()
         }];
-        let changes = Changes::open(folder.path(), Vec::new());
+        let changes = Changes::open(folder.path(), &Default::default(), Vec::new());
         let policy = TestPolicy { may_run: false, mask: Mask::default() };
         let (mut forecasts, mut risks) = (Forecasts::default(), Vec::new());
         for hour in 0..40_u64 {

@@ -20,10 +20,7 @@ mod server_tests;
 
 pub use look::TestPolicy;
 
-use crate::{
-    Changes, loads,
-    store::{HISTORY, SERVICES},
-};
+use crate::{Changes, loads};
 use look::{Look, Occasion};
 use node_system::{
     facts::{Facts, service_memory::wall_clock},
@@ -52,7 +49,7 @@ pub struct RiskSearch {
 #[derive(Debug, Default)]
 struct Memory {
     /// The latest routine look, with the times of the record that it has seen.
-    latest: Option<(Duration, [Option<SystemTime>; 2])>,
+    latest: Option<(Duration, Option<SystemTime>)>,
     ripening: Ripening,
     tests: own_tests::Results,
     certificates: certificates::Findings,
@@ -67,12 +64,12 @@ impl RiskSearch {
         policy: impl FnOnce() -> TestPolicy,
     ) -> Result<Option<Vec<Risk>>, String> {
         let (mut memory, now) = (self.memory.lock().await, uptime());
-        let saved_at = [HISTORY, SERVICES].map(|name| changes.store.saved_at(name));
+        let saved_at = changes.store.saved_at();
         let is_due = memory.latest.is_none_or(|(at, seen)| {
             now >= at + if seen == saved_at { LOOK_EVERY } else { LOOK_AGAIN }
                 || memory.ripening.is_due(at, now)
         });
-        let services = if is_due { changes.services().await } else { Services::new() };
+        let services = if is_due { changes.services() } else { Services::new() };
         if services.is_empty() {
             return Ok(None);
         }
@@ -89,7 +86,7 @@ impl RiskSearch {
         policy: &TestPolicy,
     ) -> Result<Outlook, String> {
         facts.refresh();
-        let (mut memory, services) = (self.memory.lock().await, changes.services().await);
+        let (mut memory, services) = (self.memory.lock().await, changes.services());
         let look = Look { changes, facts, policy, occasion: Occasion::Asked };
         let known = BTreeSet::from_iter(services.keys().cloned());
         let mut found = look.at_all(&mut memory, services).await?;
@@ -107,7 +104,7 @@ impl RiskSearch {
         policy: &TestPolicy,
         name: &str,
     ) -> Result<Option<Risk>, String> {
-        let (mut memory, mut services) = (self.memory.lock().await, changes.services().await);
+        let (mut memory, mut services) = (self.memory.lock().await, changes.services());
         services.retain(|known, _| known == name || known.strip_suffix(".service") == Some(name));
         let look = Look { changes, facts, policy, occasion: Occasion::Asked };
         let running = look.running(services).await?;

@@ -96,7 +96,7 @@ impl Look<'_> {
         running: &[Running],
         results: &mut Results,
     ) -> Result<Outlook, String> {
-        let (store, services) = (self.changes.store.clone(), self.changes.services().await);
+        let (store, services) = (self.changes.store.clone(), self.changes.services());
         let all = running.to_vec();
         let (record, all) = blocking(move || {
             let record = Record { history: store.load(HISTORY), store, services };

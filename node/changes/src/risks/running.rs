@@ -4,7 +4,7 @@ use super::look::{Look, Occasion, blocking};
 use node_system::{
     access::{self, Writer},
     facts::FRESH,
-    managers::{engines::listing, program_service::ProgramService, programs, systemd::UnitState},
+    managers::{engines::listing, program_service::ProgramService, systemd::UnitState},
     services::{
         listeners::oldest_members,
         members::{self, Members},
@@ -47,7 +47,7 @@ impl Look<'_> {
             let one = Running { name, service, pids, unit: None, needed, gap: None };
             all.extend(if one.service.is_container {
                 self.running_container(one).await?
-            } else if programs::is_program(&one.name) {
+            } else if protocol_watch::is_program(&one.name) {
                 self.running_program(one).await
             } else {
                 self.running_unit(one).await?

@@ -51,7 +51,10 @@ fn record_of_release_0_3_0_opens_whole_and_gains_no_change() {
         json!({ "scanned_at": now, "roots": roots, "incomplete": [], "entries": entries });
     let services = json!({ "shop.service": { "roots": roots, "ports": [80], "run": "a", "seen_at": now, "loads": [now] } });
     folder.store.save(HISTORY, &history).unwrap();
-    folder.store.save(crate::store::SERVICES, &services).unwrap();
+    folder.store.save("services.json", &services).unwrap();
+    let lives = json!({ "version": 1, "boot": "", "services": {} });
+    fs::write(folder.top.join("services.json"), lives.to_string()).unwrap();
+    folder.store = Store::of(&folder.top);
     folder.recorder = Recorder::open(&folder.store, folder.top.join("etc").to_str().unwrap());
     folder.work("true");
     assert_eq!(folder.changes(), ["main changed port 1 → 2"]);

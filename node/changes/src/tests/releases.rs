@@ -98,8 +98,8 @@ fn useless_undo_is_not_offered_again_but_another_one_is() {
     let mut folder = Folder::new(FILES);
     let [useless, other] =
         ["main", "other"].map(|it| [folder.undo_of(it, &format!("echo 2 >{it}"))]);
-    contract::record_useless_undo(&folder.store, useless.to_vec()).unwrap();
-    let found = [useless, other].map(|it| contract::plan_offer(&Store::of(&folder.top), &it).err());
+    folder.store.memory().tell(protocol_watch::Input::UndoFailed { undo: useless.to_vec() });
+    let found = [useless, other].map(|it| contract::plan_offer(&folder.store, &it).err());
     assert_eq!(found, [Some(Obstacle::HasNotHelped), None]);
 }
 
@@ -242,7 +242,7 @@ fn record_with_identities_only_has_the_kinds_of_release_0_3_0() {
 #[tokio::test]
 async fn timeline_is_current_during_a_scan() {
     let mut folder = Folder::new("echo 'port 1' >main");
-    let changes = crate::Changes::open(&folder.top, Vec::new());
+    let changes = crate::Changes::open(&folder.top, &Default::default(), Vec::new());
     let _scan = changes.recorder.lock().await;
     assert_eq!(changes.timeline().await.unwrap().len(), 0);
     folder.work("echo 'port 2' >main");

@@ -5,18 +5,18 @@ use crate::{context::Daemon, outgoing};
 use futures::future::join_all;
 use node_api::peer_fields::{ClientFailure, DiagnoseRequest};
 use node_changes::{Basis, Diagnosis, Explanation, Symptom, earlier};
-use node_system::facts::service_memory::{ask_watch, tell_watch, watch_time};
+use node_system::facts::service_memory::watch_time;
 use protocol::{
     ledger::incident::Subject,
     types::{
         id::{Name, PeerId},
         numbered::Numbered,
-        report::{Server, SharedCause},
+        report::Server,
         time::Timestamp,
         verdict::Verdict,
     },
 };
-use protocol_watch::{Client, Input, ReasonToAsk, RestartFindings};
+use protocol_watch::{Client, Input};
 use std::time::Duration;
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
@@ -74,34 +74,7 @@ pub(super) async fn investigate(
     let Some((cause, server, awaits_backend)) = answers.into_iter().flatten().next() else {
         return Ok(found);
     };
-    let reason_to_ask = Some(ReasonToAsk::Backend(server.host.clone()));
-    let found = Explanation {
-        restart: found.restart.map(|it| RestartFindings { reason_to_ask, ..it }),
-        ..found
-    };
-    // Without the port, it may be about any service there.
-    if server.port.is_none() && !found.undo.is_empty() {
-        let diagnosis = Diagnosis {
-            cause: format!("{cause}; here, {}", found.diagnosis.cause),
-            ..found.diagnosis
-        };
-        return Ok(Explanation { diagnosis, ..found });
-    }
-    let cause =
-        if found.symptoms.is_empty() { cause } else { format!("{cause}; {}", found.symptoms) };
-    let diagnosis = Diagnosis { cause, ..Diagnosis::default() };
-    Ok(Explanation {
-        diagnosis,
-        undo: Vec::new(),
-        edit: None,
-        is_plain_edit: false,
-        packages: Default::default(),
-        shared_cause: Some(SharedCause::Service(server.host.clone())),
-        server: Some(server),
-        basis: Basis::Proof,
-        awaits_backend,
-        ..found
-    })
+    Ok(found.with_event_of(server, &cause, awaits_backend))
 }
 
 pub(crate) async fn answer(
@@ -122,7 +95,7 @@ pub(crate) async fn answer(
         let (client, passed_at) =
             (Client { peer: from, check }, earlier(watch_time().wall, client.passed_ago));
         let host = daemon.agent().ledger().roster().name(from);
-        tell_watch(facts.services(), &Input::Blamed { service, client, host, passed_at });
+        facts.services().tell(Input::Blamed { service, client, host, passed_at });
         HAS_UNDO.to_owned()
     });
     let cause = outgoing::redacted(daemon, &cause).into();
@@ -132,7 +105,7 @@ pub(crate) async fn answer(
 /// Tells the watcher whether the clients that have blamed the service of this check still fail.
 pub(crate) fn follow_clients(daemon: &Daemon, check: &Name) {
     let services = daemon.host.facts.services();
-    for client in ask_watch(services, |it| it.clients_of(check)) {
+    for client in services.ask(|it| it.clients_of(check)) {
         let agent = daemon.agent();
         let subject = Subject::Check(client.check.clone());
         // A new agent has not heard from the others yet.
@@ -144,6 +117,6 @@ pub(crate) fn follow_clients(daemon: &Daemon, check: &Name) {
             }
         };
         drop(agent);
-        tell_watch(services, &Input::Heard { check: check.clone(), client, fails });
+        services.tell(Input::Heard { check: check.clone(), client, fails });
     }
 }

@@ -1,13 +1,14 @@
 //! Asks the affected host for the cause of an incident. Only redacted texts leave that host.
 
-use super::{failures, state::Known};
+use super::failures;
 use crate::{cluster::peer_client, context::Daemon};
 use node_api::{
     Failure,
     peer_fields::DiagnoseRequest,
     peer_messages::{PeerRequest, PeerResponse},
 };
-use node_changes::{Basis, Diagnosis, Difference, Explanation};
+use node_changes::{Diagnosis, Difference, Explanation};
+use node_system::services::uptime;
 use protocol::{
     ledger::incident::Incident,
     types::{
@@ -20,7 +21,7 @@ use protocol::{
         verdict::Verdict,
     },
 };
-use protocol_watch::RestartFindings;
+use protocol_watch::{Input, Inquiry, RestartFindings};
 use std::time::{Duration, Instant};
 
 /// An overloaded host then answers with what its check has found.
@@ -91,7 +92,9 @@ fn with_texts(diagnosis: Diagnosis, map: impl Fn(String) -> String) -> Diagnosis
 /// For an incident that is over, it returns the best findings that people have got.
 pub(crate) async fn own(daemon: &Daemon, id: IncidentId) -> Result<Diagnosis, String> {
     let is_over = daemon.agent().ledger().incidents().get(&id).is_some_and(|it| it.state.is_over());
-    if let Some(cause) = daemon.host.changes.cause(id).filter(|_| is_over) {
+    if let Some(cause) =
+        daemon.host.facts.services().ask(|it| it.told().cause(id.0)).filter(|_| is_over)
+    {
         return Ok(cause.limited_to(daemon.agent().ledger().format()));
     }
     let at_hand = failing(daemon, id)
@@ -112,7 +115,7 @@ async fn without_investigation(
     at_hand: Option<(Explanation, Incident)>,
 ) -> Result<Explanation, String> {
     tracing::info!(incident = %id, "the investigation takes too long; using earlier findings");
-    match (daemon.host.changes.explanation(id), at_hand) {
+    match (told(daemon, id), at_hand) {
         (Some(told), Some((found, _))) if !told.undo.is_empty() || found.undo.is_empty() => {
             Ok(told)
         }
@@ -124,7 +127,7 @@ async fn without_investigation(
 async fn explanation(daemon: &Daemon, id: IncidentId) -> Result<Explanation, String> {
     let mut investigated = daemon.checks.investigated.incidents.lock().await;
     investigated.retain(|_, at| at.elapsed() < FRESH_FOR);
-    let (changes, known) = (&daemon.host.changes, daemon.host.changes.explanation(id));
+    let (changes, known) = (&daemon.host.changes, told(daemon, id));
     // The question must stay the same until a file changes.
     let has_offer = known.as_ref().is_some_and(|known| !known.undo.is_empty());
     let is_current = match &known {
@@ -158,7 +161,7 @@ async fn explanation(daemon: &Daemon, id: IncidentId) -> Result<Explanation, Str
 /// After an approved start has failed. The findings behind its question lack the error of that start.
 pub(crate) async fn forget_findings(daemon: &Daemon, id: IncidentId, check: &Name) {
     daemon.checks.investigated.incidents.lock().await.remove(&id);
-    daemon.checks.investigated.checks.lock().remove(check);
+    daemon.host.facts.services().tell(Input::StartFailed { check: check.clone() });
 }
 
 /// Redacts the findings, and keeps them as what people were told.
@@ -167,38 +170,31 @@ async fn remember(
     incident: &Incident,
     found: Explanation,
 ) -> Result<Explanation, String> {
-    let (id, changes) = (incident.id, &daemon.host.changes);
+    let (id, memory) = (incident.id, daemon.host.facts.services());
     let mask = crate::outgoing::with_patterns_of(incident, daemon.host.secrets.mask())?;
     let diagnosis = with_texts(found.diagnosis, |text| in_order(&printable(&mask.redact(&text))));
     let found = Explanation { diagnosis, ..found };
-    changes.remember(id, &found);
-    let saved = tokio::time::timeout(SAVE_WITHIN, changes.save_incidents()).await;
+    memory.tell(Input::Told { incident: id.0, found: found.clone().into() });
+    let saved = tokio::time::timeout(SAVE_WITHIN, memory.save()).await;
     if !matches!(saved, Ok(Ok(()))) {
         tracing::info!(incident = %id, ?saved, "a restart of the agent may lose this cause");
     }
     Ok(found)
 }
 
-/// Sends a cause that people were not told. An undo gets a separate question.
-pub(super) fn send_late_cause(
-    daemon: &Daemon,
-    check: &Name,
-    found: &Explanation,
-) -> Result<(), String> {
-    let is_its = |it: &&Incident| it.peer == daemon.me && it.trigger.check() == Some(check);
-    let Some(incident) = daemon.agent().ledger().open_incidents().find(is_its).cloned() else {
-        return Ok(());
-    };
-    let told = daemon.host.changes.explanation(incident.id);
-    if found.basis > Basis::Nothing
-        && found.undo.is_empty()
-        && told.is_none_or(|it| it.basis == Basis::Nothing)
-    {
-        let mask = crate::outgoing::with_patterns_of(&incident, daemon.host.secrets.mask())?;
-        let (text, now) = (mask.redact(&found.diagnosis.text()), daemon.now());
-        daemon.agent().tell_late_cause(now, &incident, &printable(&text));
-    }
+pub(super) fn send_late_cause(daemon: &Daemon, id: IncidentId, text: &str) -> Result<(), String> {
+    let open =
+        daemon.agent().ledger().incidents().get(&id).filter(|it| !it.state.is_over()).cloned();
+    let Some(incident) = open else { return Ok(()) };
+    let mask = crate::outgoing::with_patterns_of(&incident, daemon.host.secrets.mask())?;
+    let now = daemon.now();
+    daemon.agent().tell_late_cause(now, &incident, &printable(&mask.redact(text)));
     Ok(())
+}
+
+/// The findings that people have last got.
+pub(super) fn told(daemon: &Daemon, id: IncidentId) -> Option<Explanation> {
+    daemon.host.facts.services().ask(|it| it.told().explanation(id.0))
 }
 
 /// Investigates a check of this host now. `None` if it is about neither a service nor a disk.
@@ -227,15 +223,15 @@ fn symptom_of(daemon: &Daemon, name: &Name) -> Option<node_changes::Symptom> {
     failures::symptom(&check, &agent.view().details(daemon.me, name), &state.summary)
 }
 
-fn latest_findings(daemon: &Daemon, incident: &Incident) -> Option<Known> {
-    daemon.checks.investigated.checks.lock().get(incident.trigger.check()?).cloned()
+fn latest_findings(daemon: &Daemon, incident: &Incident) -> Option<Inquiry> {
+    daemon.host.facts.services().ask(|it| it.inquiry(incident.trigger.check()?))
 }
 
 /// The findings of the latest run of the check, unless a disk still has to be searched.
 fn of_check(daemon: &Daemon, incident: &Incident) -> Option<Explanation> {
     let known = latest_findings(daemon, incident)?;
     let is_complete = !matches!(known.found.shared_cause, Some(SharedCause::Disk(_)));
-    (is_complete && known.found_at.elapsed() < FRESH_FOR).then_some(known.found)
+    (is_complete && uptime() < known.found_at + FRESH_FOR).then_some(known.found)
 }
 
 /// The open incident of this host, if its check fails and no step works on it. Only a signed check names its service.

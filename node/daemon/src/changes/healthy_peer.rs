@@ -6,7 +6,7 @@ use node_api::{
     peer_fields::{CompareRequest, CompareResponse},
     peer_messages::{PeerRequest, PeerResponse},
 };
-use node_changes::{Basis, Diagnosis, Explanation, comparison};
+use node_changes::{Diagnosis, Explanation, comparison};
 use protocol::types::id::{Name, PeerId};
 use std::time::Duration;
 
@@ -14,20 +14,9 @@ use std::time::Duration;
 const COMPARE_WITHIN: Duration = Duration::from_secs(6);
 const SERVICES_MAX: usize = 8;
 
-/// Right after the setup, both hosts need this long to record their services.
-pub(super) const RECORDED_WITHIN: Duration = Duration::from_secs(45);
-
-/// Whether the check has never passed, and nothing explains that.
-pub(super) fn is_needed(found: &Explanation) -> bool {
-    found.times.0 == found.times.1
-        && found.basis == Basis::Nothing
-        && found.undo.is_empty()
-        && !found.involved.is_empty()
-}
-
 /// The differences replace a hint that only says that nothing is known.
 pub(crate) async fn add_comparison(daemon: &Daemon, check: Option<&Name>, found: &mut Explanation) {
-    let Some(check) = check.filter(|_| is_needed(found)) else {
+    let Some(check) = check.filter(|_| found.needs_comparison()) else {
         return;
     };
     let Some(peer) = daemon.agent().healthy_peer(check) else { return };

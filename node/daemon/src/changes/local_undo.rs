@@ -51,7 +51,7 @@ pub(crate) async fn run(
     involved.retain(|it| !spared.contains(it));
     tracing::info!(change, paths = undo.len(), "taking a change back for `hearten undo`");
     let restoration = Restoration { daemon, undo, first: None, involved, check: check.as_ref() };
-    let result = restoration.run(format!("by-hand-{change}")).await;
+    let result = restoration.run(format!("by-hand-{change}"), None).await;
     // The next `hearten undo` can then take this one back, even after a further edit.
     if let Err(why) = record_now(&daemon.host.changes, &daemon.host.facts).await {
         tracing::info!(why, "only the next scan records this undo");
@@ -64,10 +64,13 @@ pub(crate) async fn run(
 
 /// A failing check that involves one of these services, with all that it involves.
 fn failure_of(daemon: &Daemon, services: &[String]) -> Option<(CheckCall, Vec<String>)> {
-    let known = daemon.checks.investigated.checks.lock().clone();
-    let mut failing = known
-        .into_iter()
-        .filter(|(_, it)| it.found.involved.iter().any(|one| services.contains(one)));
+    let failing = daemon.host.facts.services().ask(|it| {
+        let all = it.inquiries().map(|(name, it)| (name.clone(), it.found.involved.clone()));
+        Vec::from_iter(
+            all.filter(|(_, involved)| involved.iter().any(|one| services.contains(one))),
+        )
+    });
     failing
-        .find_map(|(name, it)| Some((daemon.agent().signed_check(&name).ok()?, it.found.involved)))
+        .into_iter()
+        .find_map(|(name, involved)| Some((daemon.agent().signed_check(&name).ok()?, involved)))
 }

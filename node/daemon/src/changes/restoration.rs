@@ -3,20 +3,16 @@
 
 use crate::{checks::check_runner, context::Daemon, steps::step_error::StepError};
 use futures::{StreamExt, stream};
-use node_changes::{
-    Store, Undo,
-    contract::{check_undo, record_useless_undo},
-    local_undo::keep_versions_as,
-};
+use node_changes::{Undo, contract::check_undo, local_undo::keep_versions_as};
 use node_disk::blocking::run_blocking;
-use node_probes::checks::{Judged, forget_page_errors};
-use node_system::{facts::service_memory::ask_watch, services::uptime};
+use node_probes::checks::Judged;
+use node_system::services::uptime;
 use protocol::{
     agent::output::Variables,
     document::{Check, Probe},
     types::{service_health::ServiceHealth, verdict::Verdict},
 };
-use protocol_watch::{Decision, Harm, Proof, Recovery};
+use protocol_watch::{Decision, Harm, Input, Proof, Recovery};
 use std::{
     collections::BTreeSet,
     time::{Duration, SystemTime},
@@ -25,9 +21,6 @@ use tokio::time::{Instant, sleep};
 
 pub(super) const CHECK_EVERY: Duration = Duration::from_secs(2);
 const CHECKS_AT_ONCE: usize = 8;
-
-/// The results of a check show its cure within this time.
-const CURE_SHOWS_WITHIN: Duration = Duration::from_secs(120);
 
 /// The output of a step names so many paths.
 const NAMED_MAX: usize = 12;
@@ -55,8 +48,12 @@ fn paths_of(all: &[Undo]) -> String {
 
 impl Restoration<'_> {
     /// Saves both versions in a folder with this name, and returns what it has done.
-    pub(super) async fn run(self, name: String) -> Result<String, StepError> {
-        let changes = &self.daemon.host.changes;
+    pub(super) async fn run(
+        self,
+        name: String,
+        incident: Option<u64>,
+    ) -> Result<String, StepError> {
+        let (changes, memory) = (&self.daemon.host.changes, self.daemon.host.facts.services());
         self.obey_contract().await?;
         let own = self.check.map(|it| &it.0);
         let others = passing_checks(self.daemon, own).await;
@@ -68,13 +65,14 @@ impl Restoration<'_> {
         let (edited_at, mut restored) = (changes.edited_at(&self.undo).await, Vec::new());
         let why = match self.restore(&mut restored, edited_at, &others).await {
             Ok(done) => {
-                let cured = own.map(|it| (it.name.clone(), std::time::Instant::now()));
-                self.daemon.checks.investigated.cured.lock().extend(cured);
+                if let Some(own) = own {
+                    memory.tell(Input::Cured { check: own.name.clone(), incident });
+                }
                 return Ok(format!("restored {}{done}. {kept}", paths_of(&restored)));
             }
             Err(why) => why,
         };
-        withdraw_offer(self.daemon, self.undo.clone()).await;
+        memory.tell(Input::UndoFailed { undo: self.undo.clone() });
         if restored.is_empty() {
             return Err(format!("nothing was restored: {why}").into());
         }
@@ -94,7 +92,7 @@ impl Restoration<'_> {
 
     async fn obey_contract(&self) -> Result<(), StepError> {
         let (changes, facts) = (&self.daemon.host.changes, &self.daemon.host.facts);
-        let (store, all) = (Store::of(&self.daemon.data), self.undo.clone());
+        let (store, all) = (changes.store().clone(), self.undo.clone());
         let checked = run_blocking(move || check_undo(&store, &all)).await;
         checked.map_err(|error| error.to_string())?.map_err(StepError::declined)?;
         changes.compare_passwords(&self.undo).await.map_err(StepError::declined)?;
@@ -167,7 +165,7 @@ impl Restoration<'_> {
         let done = String::from_iter(done.iter().map(|done| format!(", {done}")));
         let own = self.check.map(|it| &it.0);
         if let Some(check) = own {
-            forget_page_errors(facts, check);
+            facts.services().tell(Input::Repaired { check: check.name.clone() });
         }
         let loaded_at = Instant::now();
         loop {
@@ -176,9 +174,9 @@ impl Restoration<'_> {
                 Err(summary) => Recovery::Fails(summary),
                 Ok(is_proven) => {
                     let harm = harms(daemon, own, others).await.into_iter().flatten().next();
-                    let harm = harm.map(Harm::Confirmed).or_else(|| {
-                        ask_watch(facts.services(), |it| it.harm_since(began, uptime()))
-                    });
+                    let harm = harm
+                        .map(Harm::Confirmed)
+                        .or_else(|| facts.services().ask(|it| it.harm_since(began, uptime())));
                     if is_proven { Recovery::Serves(harm) } else { Recovery::Unproven(harm) }
                 }
             };
@@ -200,26 +198,20 @@ impl Restoration<'_> {
         match run.verdict {
             _ if ServiceHealth::is_proven_by(run.verdict, &details) => Ok(true),
             // A service is not called stable for a while after a crash loop.
-            Verdict::Warn if self.involved.first().is_some_and(|it| services.is_on_trial(it)) => {
+            Verdict::Warn
+                if self
+                    .involved
+                    .first()
+                    .is_some_and(|it| services.ask(|watch| watch.is_on_trial(it, uptime()))) =>
+            {
                 Ok(true)
             }
-            Verdict::Pass | Verdict::Unknown
-                if ask_watch(services, |it| it.is_unproven(&check.name)) =>
-            {
+            Verdict::Pass | Verdict::Unknown if services.ask(|it| it.is_unproven(&check.name)) => {
                 Ok(false)
             }
             Verdict::Pass | Verdict::Warn | Verdict::Fail | Verdict::Unknown => Err(run.summary),
         }
     }
-}
-
-async fn withdraw_offer(daemon: &Daemon, undo: Vec<Undo>) {
-    let (store, all) = (Store::of(&daemon.data), undo.clone());
-    let saved = run_blocking(move || record_useless_undo(&store, all)).await;
-    if !matches!(saved, Ok(Ok(()))) {
-        tracing::warn!(?saved, "an undo that has not helped may be offered again");
-    }
-    daemon.checks.investigated.checks.lock().retain(|_, known| known.found.undo != undo);
 }
 
 /// The other checks of services that pass now. The watcher follows their `work` meanwhile.
@@ -234,11 +226,8 @@ async fn passing_checks(daemon: &Daemon, own: Option<&Check>) -> Vec<CheckCall> 
 
 fn checks_that_have_passed(daemon: &Daemon, own: Option<&Check>) -> Vec<CheckCall> {
     use Probe::{Command, Container, Dns, Http, Listener, Process, Program, Site, Tcp, Unit};
-    let mut names = {
-        let mut cured = daemon.checks.investigated.cured.lock();
-        cured.retain(|_, at| at.elapsed() < CURE_SHOWS_WITHIN);
-        BTreeSet::from_iter(cured.keys().cloned())
-    };
+    let mut names =
+        BTreeSet::from_iter(daemon.host.facts.services().ask(|it| it.cured_checks(uptime())));
     let agent = daemon.agent();
     names.extend(agent.passing_checks());
     let all = names.into_iter().filter_map(|name| agent.signed_check(&name).ok());

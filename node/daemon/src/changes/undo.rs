@@ -7,6 +7,7 @@ use super::{
 use crate::{checks::check_runner, context::Daemon, steps::step_error::StepError};
 use node_changes::Explanation;
 use node_probes::checks::Judged;
+use node_system::services::uptime;
 use protocol::{
     agent::Observation,
     types::{id::IncidentId, shared_change::EditId, verdict::Verdict},
@@ -31,7 +32,7 @@ pub(crate) async fn verdict_after_start(
             Box::pin(check_runner::judge(daemon, check, variables.clone())).await;
         let is_on_trial = run.verdict == Verdict::Warn
             && !details.is_stopped()
-            && facts.services().is_on_trial(&details.service);
+            && facts.services().ask(|it| it.is_on_trial(&details.service, uptime()));
         let is_starting = is_on_trial || observation == Some(Observation::Starting);
         if !is_starting || Instant::now() >= deadline {
             return run.verdict;
@@ -58,7 +59,7 @@ pub(crate) async fn run(
     let present = async || {
         diagnoses::investigate_check(daemon, &check.0.name).await.map(|it| it.filter(is_approved))
     };
-    let offer = match changes.explanation(incident).filter(is_approved) {
+    let offer = match diagnoses::told(daemon, incident).filter(is_approved) {
         // The question has shown the difference of another host.
         None if shared.is_some() => present().await?,
         known => known,
@@ -76,7 +77,6 @@ pub(crate) async fn run(
     }
     let Explanation { undo, first, involved, .. } = offer;
     Restoration { daemon, undo, first, involved, check: Some(check) }
-        .run(incident.to_string())
+        .run(incident.to_string(), Some(incident.0))
         .await
-        .inspect(|_| changes.confirm_cause(incident))
 }

@@ -43,7 +43,7 @@ pub(crate) async fn run_scheduled(
         crate::changes::failures::annotate(daemon, &check, &mut judged).await;
         judged
     };
-    let Judged { mut run, observation, details, awaits_restart } =
+    let Judged { mut run, observation, details, awaits_restart, .. } =
         daemon.shutdown.cancel_commands.run_until_cancelled(Box::pin(observed)).await?;
     // The start of a recipe needs no supervisor.
     if run.verdict == Verdict::Fail

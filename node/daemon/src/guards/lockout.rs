@@ -114,14 +114,15 @@ impl<'a> Watcher<'a> {
         peer_client::ask(self.daemon, peer, &PeerRequest::Time, ANSWER_WITHIN).await.is_ok()
     }
 
-    async fn ssh_port(&self) -> u16 {
-        let changes = &self.daemon.host.changes;
-        let ports = [changes.ports_of("ssh.service").await, changes.ports_of("sshd.service").await];
-        ports.into_iter().flatten().next().unwrap_or(22)
+    fn ssh_port(&self) -> u16 {
+        let port_of = |name| {
+            self.daemon.host.facts.services().ask(|it| it.files_of(name)?.ports.first().copied())
+        };
+        ["ssh.service", "sshd.service"].into_iter().find_map(port_of).unwrap_or(22)
     }
 
     async fn contacts(&self) -> Contacts {
-        let (daemon, port) = (self.daemon, self.ssh_port().await);
+        let (daemon, port) = (self.daemon, self.ssh_port());
         let asking = self.neighbors().into_iter().map(|peer| async move {
             match neighbors::ask(daemon, peer, ConnectRequest { port, tries_agent: true }).await {
                 Some(true) => (peer, Contact::Inward),
@@ -143,7 +144,7 @@ impl<'a> Watcher<'a> {
         }
         self.look_at = began;
         let (before, contacts) = (self.network().await?, self.contacts().await);
-        let (after, ssh_port) = (self.network().await?, self.ssh_port().await);
+        let (after, ssh_port) = (self.network().await?, self.ssh_port());
         let (is_steady, has_gaps) =
             (before == after, contacts.values().any(|it| *it < Contact::Inward));
         let routes =

@@ -3,7 +3,7 @@
 use super::settling;
 use crate::{cluster::leader_client, context::Daemon};
 use node_api::peer_messages::{PeerRequest, PeerResponse};
-use node_changes::{Store, updates};
+use node_changes::updates;
 use node_disk::blocking::run_blocking;
 use protocol::{
     agent::{
@@ -40,7 +40,7 @@ pub(super) async fn has_served(daemon: &Daemon, except: BTreeSet<String>) -> boo
 
 /// If that is not known, the host as a whole has loaded nothing.
 pub(super) async fn unloaded(daemon: &Daemon, packages: &Packages) -> Unloaded {
-    let (store, installed) = (Store::of(&daemon.data), packages.clone());
+    let (store, installed) = (daemon.host.changes.store().clone(), packages.clone());
     let found = run_blocking(move || updates::unloaded(&store, &installed)).await;
     found.unwrap_or_else(|_stopped| packages.keys().map(|it| (it.clone(), String::new())).collect())
 }

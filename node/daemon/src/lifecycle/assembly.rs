@@ -172,19 +172,21 @@ pub(crate) async fn assemble(
         last: tokio::sync::Mutex::default(),
     });
     let facts = node_system::facts::Facts::default();
-    let (saved, file) = (facts.clone(), data.join("services.json"));
-    saved.services().load(&file, &saved.places().proc);
-    let (work, stopped) = (TaskTracker::new(), stop.clone());
+    facts.services().resume(data, &facts.places().proc);
+    let (work, stopped, memory) = (TaskTracker::new(), stop.clone(), Arc::clone(facts.services()));
     work.spawn(async move {
-        stopped.run_until_cancelled(saved.services().keep_saved(file.clone())).await;
-        saved.services().save_at_stop(file).await;
+        stopped.run_until_cancelled(memory.keep_saved()).await;
+        // The agent restarts when a full disk has space again, and the next one needs what has happened meanwhile.
+        if let Err(error) = memory.save().await {
+            tracing::warn!(%error, "could not save what is known about the services");
+        }
     });
     let (service_watch, ends) = node_probes::service_watch::ServiceWatch::new(facts.clone());
     let passing_on =
         crate::checks::check_runner::pass_on_ends(agent.clone(), service_watch.clone(), ends);
     tokio::spawn(stop.clone().run_until_cancelled_owned(passing_on));
     let mesh_secrets = node_system::secrets::MeshSecrets::default();
-    let changes = node_changes::Changes::open(data, config.private_paths(data));
+    let changes = node_changes::Changes::open(data, &facts, config.private_paths(data));
     let applied = watch::Sender::default();
     if config.backup.is_some() || config.intake.iter().any(|mapping| !mapping.run.is_empty()) {
         uplink.demand.keep_always();

@@ -3,8 +3,7 @@
 use super::step_error::StepError;
 use crate::{changes::diagnoses, checks::check_runner, context::Daemon};
 use node_changes::{Explanation, leftovers::move_aside};
-use node_probes::checks::forget_page_errors;
-use node_system::services::{healing::has_served_since, largest::memory_hog, uptime};
+use node_system::services::{largest::memory_hog, uptime};
 use protocol::{
     agent::{WorkOrder, output::Variables},
     document::{Check, Probe, parse::standing_approval::StandingApproval},
@@ -15,7 +14,7 @@ use protocol::{
         verdict::Verdict,
     },
 };
-use protocol_watch::TargetKind;
+use protocol_watch::{Input, ServiceId, TargetKind};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -39,7 +38,7 @@ pub(super) async fn target(
         };
         hog.filter(was_named).map(|name| (TargetKind::Unit, name))
     } else {
-        diagnoses::find_restart(daemon, &check.name).await?.map(|it| (it.kind, it.suspect.name))
+        diagnoses::find_restart(daemon, &check.name).await?.map(|it| (it.kind, it.suspect.id.name))
     };
     found.ok_or(StepError::declined("no service on this host looks stuck"))
 }
@@ -66,13 +65,13 @@ pub(super) async fn move_leftover(
 pub(super) async fn await_start(
     daemon: &Daemon,
     (check, variables): &(Check, Variables),
-    name: &str,
+    id: &ServiceId,
 ) {
     let (facts, began, deadline) = (&daemon.host.facts, uptime(), Instant::now() + STARTS_WITHIN);
-    forget_page_errors(facts, check);
+    facts.services().tell(Input::Repaired { check: check.name.clone() });
     facts.forget();
     let waiting = async {
-        while !has_served_since(facts, name, began)
+        while !facts.services().get(id).has_served_since(began)
             && Box::pin(check_runner::run(daemon, check, variables.clone())).await.0.verdict
                 == Verdict::Fail
             && Instant::now() < deadline

@@ -15,8 +15,11 @@ use node_system::{environment::Environment, process::watchdog::since_boot};
 use protocol::{
     agent::{Input, Work, WorkOrder, environment::JOIN_TOKEN},
     document::{
-        Argument, HttpCall, careful_steps::start_program, command::Command,
-        privileges::StepSecrets, service_step::ServiceStep,
+        Argument, HttpCall,
+        careful_steps::{is_built_in, start_program},
+        command::Command,
+        privileges::StepSecrets,
+        repair::{RepairAction, RepairCommand},
     },
     formats::attempts::Declined,
     record::attempt_report::AttemptReport,
@@ -61,7 +64,7 @@ async fn wait_for_turn<'a>(daemon: &'a Daemon, order: &mut WorkOrder) -> Option<
     let is_undo = matches!(&order.work, Work::Command(command)
         if Environment::from(order.variables.clone())
             .expand(command)
-            .is_ok_and(|words| ServiceStep::is_undo(&words)));
+            .is_ok_and(|words| RepairCommand::of_words(&words).checked().is_ok_and(|it| it.action == RepairAction::Undo)));
     if !is_undo && let Ok(turn) = daemon.host.turn_to_act.try_read() {
         return Some(Turn { _to_act: turn, _to_undo: None });
     }
@@ -83,7 +86,7 @@ async fn carry_out(daemon: &Daemon, order: &WorkOrder) -> Result<Option<AttemptR
     let of_mesh = daemon.host.secrets.of_mesh();
     let masked = secrets.all().chain(of_mesh.values().map(|value| &**value)).cloned().collect();
     let (outcome, exit_code, output) = match &order.work {
-        Work::Command(command) if ServiceStep::is_meant_by(command) => {
+        Work::Command(command) if is_built_in(command) => {
             let step = StepOrder { masked, ..step_order(daemon, order, command.clone()) };
             return Ok(Box::pin(service_steps::run(daemon, order, step)).await);
         }

@@ -45,7 +45,7 @@ pub(super) async fn candidates(facts: &Facts, each: &EachSpec) -> Result<Vec<Str
     };
     // It may have been stopped while the agent was down.
     let known: BTreeSet<String> = names.iter().cloned().collect();
-    let stopped = facts.services().expected_units().into_iter();
+    let stopped = facts.services().ask(|it| it.expected_units()).into_iter();
     names.extend(stopped.filter(|name| name.ends_with(kind) && !known.contains(name)));
     Ok(names)
 }
@@ -56,10 +56,7 @@ pub(super) fn with_known_containers(
     socket: Option<&str>,
     mut names: Vec<String>,
 ) -> Vec<String> {
-    for engine in engines::keys("", socket) {
-        names.extend(facts.services().expected(&engine));
-        names.extend(facts.services().that_should_run(&engine));
-    }
+    names.extend(engines::known(facts, socket, |it| it.was_seen_running || it.expected.should_run));
     names.sort();
     names.dedup();
     names

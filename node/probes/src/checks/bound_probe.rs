@@ -3,11 +3,12 @@
 //! No one has written that address, so the probe may not fit the service. It counts only after it has
 //! passed there. Until then, the ports of the unit are watched as those of any other.
 
-use super::{listener, result::CheckRun};
+use super::{Judged, judged::Probed, listener};
 use crate::service_watch::targets;
+use node_disk::blocking::run_blocking;
 use node_system::{
     environment::Environment,
-    facts::Facts,
+    facts::{Facts, service_memory::Sampled, sockets},
     managers::{
         programs,
         systemd::{UnitState, service::record},
@@ -15,32 +16,17 @@ use node_system::{
     services::{listeners::UnitSockets, serving},
 };
 use protocol::{
-    agent::Observation,
     document::{Check, Probe, spec::ServiceName},
     types::verdict::Verdict,
 };
-use protocol_watch::Effect;
+use protocol_watch::{Ask, Finding, Source, looks::Look};
 use std::collections::BTreeMap;
-
-pub(super) type Probed = (CheckRun, Option<Observation>);
 
 /// A run, before the state of the service is considered.
 pub(super) struct BoundRun {
-    pub(super) probed: Probed,
+    pub(super) judged: Judged,
     /// Where the check has connected, or where connections wait.
     pub(super) address: Option<String>,
-    /// The run only fails if the processes turn out to be frozen.
-    pub(super) is_suspicion: bool,
-    /// A port is gone, so it doesn't matter whether the processes work.
-    pub(super) lacks_port: bool,
-    /// The result comes from the sockets, and not from the probe.
-    pub(super) is_passive: bool,
-}
-
-impl BoundRun {
-    pub(super) const fn new(probed: Probed, address: Option<String>) -> Self {
-        Self { probed, address, is_suspicion: false, lacks_port: false, is_passive: false }
-    }
 }
 
 /// Whether the check gets its target from the sockets of its unit.
@@ -62,13 +48,12 @@ pub(super) async fn run<F: Future<Output = Probed>>(
     environment: &Environment,
     probe: impl FnOnce(Check, Environment) -> F,
 ) -> Result<BoundRun, String> {
-    let plain = |verdict, summary, address, is_suspicion| BoundRun {
-        is_suspicion,
-        is_passive: true,
-        ..BoundRun::new((CheckRun::new(verdict, summary), None), address)
+    let plain = |verdict, summary| {
+        let judged = Finding { source: Source::Sockets, ..Finding::new(verdict, summary) }.into();
+        BoundRun { judged, address: None }
     };
     let Some(unit) = facts.active_unit(name).await? else {
-        return Ok(plain(Verdict::Fail, format!("{name} doesn't run"), None, false));
+        return Ok(plain(Verdict::Fail, format!("{name} doesn't run")));
     };
     // Its `unit` check may run less often, and only a service that was seen to run is started.
     record(facts, &unit).await?;
@@ -79,8 +64,6 @@ pub(super) async fn run<F: Future<Output = Probed>>(
         return Ok(plain(
             Verdict::Pass,
             format!("{name} runs programs that have their own checks"),
-            None,
-            false,
         ));
     }
     let (sockets, values) = bind(facts, check, &unit).await?;
@@ -91,16 +74,19 @@ pub(super) async fn run<F: Future<Output = Probed>>(
         &Vec::from_iter(drained.map(|(address, _)| address.port())),
     )
     .await?;
-    let health = listener::examine(facts, check, &unit, &sockets).await;
-    let mut passive = plain(health.verdict(), format!("{name} {}", health.text()), None, false);
-    if health.effect() == Some(Effect::Loss) {
-        return Ok(BoundRun { lacks_port: true, ..passive });
-    } else if health.effect() == Some(Effect::Stuck) {
-        let has_only_clock = sockets.tcp.is_empty() && matches!(check.probe, Probe::Listener(_));
-        let state = if has_only_clock { "is suspended" } else { health.text() };
-        passive = plain(Verdict::Fail, format!("it {state}"), fullest(&sockets), true);
-    }
-    let Some(values) = values else { return Ok(passive) };
+    let (Sampled { finding, ask }, memory) =
+        (listener::examine(facts, check, &unit, &sockets), facts.services());
+    let (proc, pid) = (facts.places().proc.clone(), unit.main_pid);
+    let has_peers = ask == Some(Ask::Peers)
+        && run_blocking(move || sockets::has_address(&proc, pid)).await.unwrap_or(true);
+    let look = |probe| memory.look(&check.name, &unit.id(), Look::Bound { has_peers, probe });
+    let passive = |it: Finding| BoundRun {
+        address: fullest(&sockets).filter(|_| it.source == Source::Queue),
+        judged: it.into(),
+    };
+    let Some(values) = values.filter(|_| finding.source != Source::LostPort) else {
+        return Ok(passive(look(None)));
+    };
     let (mut bound, address) = (check.clone(), values.get("address").cloned());
     if let (Probe::Tcp(tcp), Some(address)) = (&mut bound.probe, &address) {
         tcp.address.clone_from(address);
@@ -111,19 +97,13 @@ pub(super) async fn run<F: Future<Output = Probed>>(
     let item = [("HEARTEN_ITEM".to_owned(), name.to_owned())];
     let probed =
         probe(bound, given.chain(own).chain(item).collect::<BTreeMap<_, _>>().into()).await;
-    let key = format!("{} {}", check.name.base(), address.as_deref().unwrap_or_default());
-    let fits = facts.services().expect(name, |expected| {
-        if probed.0.verdict == Verdict::Pass {
-            expected.record_pass(&key);
-        }
-        expected.has_passed(&key)
-    });
-    if fits {
-        return Ok(BoundRun::new(probed, address));
-    }
-    passive.probed.0.summary +=
-        &format!("; its probe has never passed, and doesn't count: {}", probed.0.summary);
-    Ok(passive)
+    let judged = Judged::from(probed);
+    let finding = look(Some((address.clone().unwrap_or_default(), judged.finding())));
+    Ok(if finding.source == Source::Probe {
+        BoundRun { judged, address }
+    } else {
+        passive(finding)
+    })
 }
 
 /// The sockets of a unit, and the values for its probe. Without values, there is nothing to ask.

@@ -1,60 +1,38 @@
-//! Finds out whether someone has stopped a service that a runbook would start with a program of the user.
-//!
-//! Each such check has an entry among the histories of the services. It says whether the service was seen to run in
-//! this boot, and under which manager. A service that wasn't seen is started, as Monit does after a boot.
+//! Tells the watcher under which manager the service of a check runs, if its runbook has a start program.
 
-use super::{processes, service::Judged};
+use super::{Judged, processes};
 use node_system::{
     facts::{Facts, processes::unit_of},
     managers::{
         engines::{Container, ContainerError},
         systemd::{ActiveState, service::record},
     },
-    services::{ContainerService, UnitService, uptime},
+    services::{ContainerService, UnitService},
 };
-use parking_lot::Mutex;
 use protocol::{
     document::{Check, Probe, spec::ServiceName},
-    types::{health_report::STARTING, id::Name, verdict::Verdict},
+    types::{id::Name, verdict::Verdict},
 };
-use protocol_watch::life::{Absence, Launch, Sample, ServiceState};
-use std::{path::Path, sync::Arc, time::Duration};
+use protocol_watch::{
+    Input, ServiceId,
+    life::{Launch, Life},
+    looks::{LaunchFacts, Look},
+};
+use std::path::Path;
 
-/// A check runs within this time after the end of its process.
-const END_IS_SEEN_WITHIN: Duration = Duration::from_secs(3);
-
-fn key_of(check: &Name) -> String {
-    format!("check/{check}")
-}
-
-fn forget(facts: &Facts, check: &Name) {
-    facts.services().update(&key_of(check), |it| it.was_seen_running = false);
-}
-
-/// How many launches run, and when the latest one has ended.
-#[derive(Default)]
-struct Launches(Mutex<(usize, Option<Duration>)>);
-
-/// Lives while the step of a [`Launch`] runs. It may stop services itself, and must not leave them stopped.
-pub struct RunningLaunch {
-    facts: Facts,
-    check: Name,
-    all: Arc<Launches>,
-}
+/// Lives while the step of a [`Launch`] runs.
+pub struct RunningLaunch(Facts, Name);
 
 impl RunningLaunch {
     pub fn begin(facts: &Facts, check: Name) -> Self {
-        let all = facts.shared::<Launches>();
-        all.0.lock().0 += 1;
-        Self { facts: facts.clone(), check, all }
+        facts.services().tell(Input::Launching { check: check.clone(), has_ended: false });
+        Self(facts.clone(), check)
     }
 }
 
 impl Drop for RunningLaunch {
     fn drop(&mut self) {
-        forget(&self.facts, &self.check);
-        let mut all = self.all.0.lock();
-        *all = (all.0 - 1, Some(uptime()));
+        self.0.services().tell(Input::Launching { check: self.1.clone(), has_ended: true });
     }
 }
 
@@ -66,17 +44,16 @@ pub async fn consider_stop(facts: &Facts, check: &Check, launch: &Launch, judged
                 tracing::debug!(check = %check.name, why, "the manager of a service is not known");
             }
         }
-        Verdict::Fail => match find_stop(facts, check).await {
-            Ok(Some((name, state))) => {
-                let sample =
-                    Sample { result: Verdict::Fail, state, should_run: true, uptime: None };
-                *judged = Judged::of((judged.run.clone(), None), &name, sample);
-                if state == ServiceState::Starting {
-                    judged.run.summary.insert_str(0, STARTING);
-                    judged.details.is_starting = true;
+        Verdict::Fail => match launch_facts(facts, check).await {
+            Ok(found) => {
+                let (id, look) = (
+                    ServiceId::launch(&check.name),
+                    Look::Launch { probed: judged.finding(), facts: found },
+                );
+                if let Some(stop) = facts.services().try_look(&check.name, &id, look) {
+                    *judged = Judged::of(judged.run.clone(), stop);
                 }
             }
-            Ok(None) => {}
             Err(why) => {
                 judged.run.verdict = Verdict::Unknown;
                 judged.run.summary = format!("the state of the service is unknown: {why}");
@@ -96,9 +73,7 @@ async fn remember(facts: &Facts, check: &Check, launch: &Launch) -> Result<(), S
             });
         }
     }
-    facts.services().update(&key_of(&check.name), |it| {
-        (it.was_seen_running, it.was_stopped, it.expected.manager_unit) = (true, None, manager);
-    });
+    facts.services().live(&ServiceId::launch(&check.name), Life::Launched { manager });
     Ok(())
 }
 
@@ -139,38 +114,30 @@ async fn container(facts: &Facts, name: &str) -> Result<Option<ContainerService>
     }
 }
 
-/// The name and the state of a service that is stopped, or is stopping.
-async fn find_stop(facts: &Facts, check: &Check) -> Result<Option<(String, ServiceState)>, String> {
-    let (key, (running, ended)) = (key_of(&check.name), *facts.shared::<Launches>().0.lock());
-    let seen = facts.services().get(&key);
-    let may_be_ours = running > 0 || ended.is_some_and(|at| uptime() < at + END_IS_SEEN_WITHIN);
-    if !seen.was_seen_running || (may_be_ours && seen.was_stopped != Some(true)) {
-        forget(facts, &check.name);
-        return Ok(None);
-    }
-    let manager = seen.expected.manager_unit.as_deref().map(ServiceName::parse);
+async fn launch_facts(facts: &Facts, check: &Check) -> Result<LaunchFacts, String> {
+    let seen = facts.services().get(&ServiceId::launch(&check.name));
+    let manager = seen
+        .expected
+        .manager_unit
+        .filter(|_| seen.was_seen_running)
+        .map(|it| ServiceName::parse(&it));
     let name = manager.as_ref().map_or(check.name.as_str(), ServiceName::as_str).to_owned();
-    let managed = match &manager {
+    let (managed, is_stopping) = match &manager {
         Some(ServiceName::Unit(_)) => {
-            let unit = UnitService::read(facts, &name, true).await?;
-            if unit.state.active_state == ActiveState::Deactivating {
-                return Ok(Some((name, ServiceState::Starting)));
-            }
+            let UnitService { state, facts, .. } = UnitService::read(facts, &name, true).await?;
             // The unit of an init script stays active without its processes.
-            let is_blind = unit.state.is_active() && unit.state.main_pid == 0;
-            (!is_blind).then_some((unit.facts, unit.history))
+            let is_blind = state.is_active() && state.main_pid == 0;
+            (
+                (!is_blind).then(|| (state.id(), facts)),
+                state.active_state == ActiveState::Deactivating,
+            )
         }
         Some(ServiceName::Container(_)) => {
-            container(facts, &name).await?.map(|it| (it.facts, it.history))
+            (container(facts, &name).await?.map(|it| (it.container.id(), it.facts)), false)
         }
-        None => None,
+        None => (None, false),
     };
     let pid_file = if let Probe::Process(it) = &check.probe { it.pidfile.as_ref() } else { None };
-    let absence = Absence {
-        managed: managed.as_ref().map(|(it, history)| (&it.phase, it.state(history, uptime()))),
-        lacks_pid_file: pid_file.is_some_and(|it| matches!(Path::new(it).try_exists(), Ok(false))),
-    };
-    let stop = absence.stop();
-    facts.services().update(&key, |it| it.was_stopped = Some(stop.is_some()));
-    Ok(stop.map(|state| (name, state)))
+    let lacks_pid_file = pid_file.is_some_and(|it| matches!(Path::new(it).try_exists(), Ok(false)));
+    Ok(LaunchFacts { name, is_stopping, managed, lacks_pid_file })
 }

@@ -1,27 +1,26 @@
 //! The `listener` check: watches the ports of a unit without a connection, so no log gets a line.
 
-use node_disk::blocking::run_blocking;
 use node_system::{
-    facts::{Facts, sockets},
+    facts::{Facts, service_memory::Sampled},
     managers::systemd::UnitState,
     services::{listeners::UnitSockets, members},
 };
 use protocol::document::{Check, Probe, spec::EachSpec};
-use protocol_watch::{Effect, Health, PortSample, Sample};
+use protocol_watch::{PortSample, Sample};
 use std::{collections::BTreeSet, net::SocketAddr};
 
-pub(super) async fn examine(
+pub(super) fn examine(
     facts: &Facts,
     check: &Check,
     unit: &UnitState,
     sockets: &UnitSockets,
-) -> Health {
-    let (proc, pid) = (facts.places().proc.clone(), unit.main_pid);
+) -> Sampled {
+    let (proc, pid) = (&facts.places().proc, unit.main_pid);
     let has_only_clock = sockets.tcp.is_empty()
         && matches!(check.probe, Probe::Listener(_))
         && check.each.as_ref().is_some_and(names_its_units);
     let wakeups = has_only_clock.then(|| {
-        let status = members::text(&proc, pid, "status");
+        let status = members::text(proc, pid, "status");
         status
             .lines()
             .filter_map(|line| line.split_once("ctxt_switches:")?.1.trim().parse::<u64>().ok())
@@ -35,11 +34,7 @@ pub(super) async fn examine(
         is_suspended: sockets.is_suspended,
         wakeups: wakeups.filter(|count| *count > 0),
     };
-    let health = facts.services().judge(&check.name, &unit.name, Sample::Ports(sample));
-    // Its clients or servers may have woken it up so far.
-    let is_idle = health.effect() == Some(Effect::Asleep)
-        && run_blocking(move || sockets::has_address(&proc, pid)).await.unwrap_or(true);
-    if is_idle { Health::Works("runs".to_owned()) } else { health }
+    facts.services().sample(&check.name, &unit.id(), Sample::Ports(sample))
 }
 
 /// Such units are watched even if they have no port.
@@ -56,7 +51,7 @@ pub(super) async fn with_ports(facts: &Facts, names: Vec<String>) -> Result<Vec<
     let (all, mut found) = (facts.recent_unit_states().await, Vec::new());
     let active = all.as_ref().as_ref()?.iter().filter(|state| state.is_active());
     for state in active.filter(|state| names.contains(&state.name)) {
-        let had_ports = facts.services().ask(|it| it.had_ports(&state.name));
+        let had_ports = facts.services().ask(|it| it.had_ports(&state.id()));
         if had_ports || !UnitSockets::read(facts, state, false).await?.tcp.is_empty() {
             found.push(state.name.clone());
         }

@@ -8,7 +8,7 @@
 //! - `site` asks the sites of a web server, and `listener` watches ports without a connection.
 //! - `work` watches the processes and visitors of a running service. `program` also asks its manager.
 //! - `items` lists what a pattern covers, and `bindings` what `each` means on this host. `volumes` adds those that are missing.
-//! - `bound_probe` asks a unit on its current address. `service` adds its state to a result.
+//! - `bound_probe` asks a unit on its current address. `service` asks its manager, and `judged` has the result.
 //! - `resting` leaves out a request that would start a service, and `remote_rest` does so for other hosts.
 //! - `launched` finds the stop of a service that a runbook would start with a program of the user.
 //! - `masking` removes secrets from the results, and `watched` gives them to the watcher.
@@ -32,6 +32,7 @@ mod http_json;
 mod http_redirects;
 pub(crate) mod icmp;
 mod items;
+mod judged;
 mod launched;
 mod listener;
 mod log;
@@ -39,7 +40,6 @@ mod log_copies;
 mod log_file;
 mod log_position;
 mod masking;
-mod missing_container;
 pub(crate) mod processes;
 mod program;
 mod remote_rest;
@@ -63,8 +63,7 @@ pub(crate) mod work;
 pub use launched::{RunningLaunch, consider_stop};
 pub use remote_rest::socket_state;
 pub use result::CheckRun;
-pub use site::forget_page_errors;
-pub use {bound_probe::address_of, service::Judged};
+pub use {bound_probe::address_of, judged::Judged};
 
 use crate::{plugins as plugin, service_watch::targets};
 use bound_probe::BoundRun;
@@ -80,6 +79,7 @@ use protocol::{
     document::{Check, Probe, host_probes::ExitCodes, spec::ServiceName},
     types::{health_report::STARTING, text_order::in_order, verdict::Verdict},
 };
+use protocol_watch::{Finding, ServiceId};
 use result::{Unanswered, timed_out};
 use std::{
     collections::BTreeSet,
@@ -131,7 +131,7 @@ pub async fn run_with_details(
             None => Box::pin(judge(check, environment, tools, &mask)).await,
         }
     };
-    let Judged { mut run, mut observation, mut details, awaits_restart } =
+    let Judged { mut run, mut observation, mut details, awaits_restart, source } =
         Box::pin(resting::unless_it_starts(tools, check, judged)).await;
     if may_quote {
         masking::mask_and_cut(&mut run, &mask);
@@ -155,7 +155,7 @@ pub async fn run_with_details(
     run.summary = summary_of(&run.summary);
     run.took = started.elapsed();
     details.is_starting = observation == Some(Observation::Starting);
-    Judged { run, observation, details, awaits_restart }
+    Judged { run, observation, details, awaits_restart, source }
 }
 
 /// Runs the probe, and considers the state of its service.
@@ -189,32 +189,28 @@ async fn judge(check: &Check, environment: &Environment, tools: &Tools, mask: &M
         let Some(name) = bound_probe::unit_of(check) else {
             let probed = Box::pin(probe(check, environment, tools, mask)).await;
             let name = watched.as_ref().map_or("", ServiceName::as_str);
-            let judged = service::of_container(facts, (check, name), environment, probed);
+            let judged = service::of_container(facts, (check, name), environment, probed.into());
             return judged.await.map_err(|error| error.to_string());
         };
-        service::accept(facts, &name, environment);
+        service::accept(facts, &ServiceId::unit(&name), environment);
         let bound = if bound_probe::is_bound(check) {
             bound_probe::run(facts, (check, &name), environment, ask).await?
         } else {
             let probed = ask(check.clone(), environment.clone()).await;
-            BoundRun::new(probed, targets::address(&check.probe))
+            BoundRun { judged: probed.into(), address: targets::address(&check.probe) }
         };
         match &watched {
             Some(_) => service::of_unit(facts, check, &name, bound).await,
-            None => Ok(bound.probed.into()),
+            None => Ok(bound.judged),
         }
     };
     let limit = check.timeout + STATE_WITHIN;
     let judged =
         time::timeout(limit, judged).await.unwrap_or_else(|_elapsed| Err(timed_out(limit)));
     judged.unwrap_or_else(|why| {
-        let run =
-            CheckRun::new(Verdict::Unknown, format!("the state of the service is unknown: {why}"));
-        Judged::new(
-            (run, None),
-            check.watched_service().as_ref().map_or("", ServiceName::as_str),
-            None,
-        )
+        let finding =
+            Finding::new(Verdict::Unknown, format!("the state of the service is unknown: {why}"));
+        finding.about(watched.as_ref().map_or("", ServiceName::as_str), None).into()
     })
 }
 
@@ -256,21 +252,16 @@ async fn probe(
         Probe::Process(probe) => in_time(limit, processes::probe(facts, check, probe)).await,
         Probe::Unit(unit) => {
             // A slow systemd says nothing about the unit.
-            let late = |_elapsed| {
-                (CheckRun::new(Verdict::Unknown, format!("systemd {}", timed_out(limit))), None)
-            };
-            return time::timeout(
-                limit,
-                systemd_unit::probe(facts, check, &unit.name, unit.only_failed),
-            )
-            .await
-            .unwrap_or_else(late);
+            let found = time::timeout(limit, systemd_unit::probe(facts, check, unit)).await;
+            let found =
+                found.unwrap_or_else(|_elapsed| Err(format!("systemd {}", timed_out(limit))));
+            return judged::probed(found.unwrap_or_else(|why| Finding::new(Verdict::Unknown, why)));
         }
         Probe::Container(probe) => {
-            let late = |_elapsed| (CheckRun::new(Verdict::Unknown, timed_out(limit)), None);
-            return time::timeout(limit, container::probe(facts, check, probe))
-                .await
-                .unwrap_or_else(late);
+            let found = time::timeout(limit, container::probe(facts, check, probe)).await;
+            return judged::probed(
+                found.unwrap_or_else(|_elapsed| Finding::new(Verdict::Unknown, timed_out(limit))),
+            );
         }
         Probe::Disk(probe) if probe.writable => {
             in_time(limit, disk::probe_writable(facts, check, probe)).await

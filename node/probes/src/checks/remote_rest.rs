@@ -2,7 +2,6 @@
 
 use super::{
     resting::{self, Rest},
-    service::Judged,
     tools::{SocketState, Tools},
 };
 use node_system::{
@@ -15,7 +14,7 @@ use node_system::{
 };
 use parking_lot::Mutex;
 use protocol::document::{Check, Probe};
-use protocol_watch::life::Phase;
+use protocol_watch::{Finding, life::Phase};
 use std::{collections::BTreeMap, time::Duration};
 
 /// Most addresses have no socket unit, so their hosts are asked rarely.
@@ -39,7 +38,7 @@ pub(super) async fn rest(tools: &Tools, check: &Check, targets: &[Target]) -> Op
         match own.socket_on_other_host(host, *port, is_http).await {
             Some(SocketState::Stopped(name)) => {
                 let summary = format!("not asked: {name} is stopped, and a request would start it");
-                return Some(Rest::Judged(Box::new(Judged::absent(summary, ""))));
+                return Some(Rest::Judged(Box::new(Finding::absent(summary, "").into())));
             }
             Some(SocketState::Changing(when)) => return Some(Rest::Waits(when)),
             Some(SocketState::NoSocketUnit) => {

@@ -3,10 +3,11 @@
 //! A stopped service is not asked. During a pause, none with a socket unit is, because it may be stopped at any moment.
 
 use super::{
+    Judged,
     bound_probe::{self, BoundRun},
     remote_rest,
     result::CheckRun,
-    service::{self, Judged},
+    service,
     tools::Tools,
 };
 use crate::service_watch::targets;
@@ -27,6 +28,7 @@ use protocol::{
     document::{Check, Probe, spec::ServiceName},
     types::verdict::Verdict,
 };
+use protocol_watch::Finding;
 use std::collections::BTreeSet;
 
 #[derive(Default)]
@@ -69,7 +71,9 @@ pub(super) enum Rest {
 }
 
 fn repeated(latest: Option<Judged>, when: &str) -> Judged {
-    let Some(mut judged) = latest else { return Judged::absent(format!("not asked {when}"), "") };
+    let Some(mut judged) = latest else {
+        return Finding::absent(format!("not asked {when}"), "").into();
+    };
     judged
         .observation
         .take_if(|found| !matches!(found, Observation::Items(_) | Observation::Starting));
@@ -88,7 +92,7 @@ async fn rest(
 ) -> Option<Rest> {
     let asleep = |name: &str| {
         let summary = format!("not asked: {name} doesn't run, and a request would start it");
-        Some(Rest::Judged(Box::new(Judged::absent(summary, name))))
+        Some(Rest::Judged(Box::new(Finding::absent(summary, name).into())))
     };
     let unclear = |why: String| Judged::from((CheckRun::new(Verdict::Unknown, why), None));
     for name in services {
@@ -108,10 +112,10 @@ async fn rest(
             }
             (ActiveState::Inactive, false) => return asleep(name),
             (ActiveState::Failed, false) => {
-                let probed =
-                    (CheckRun::new(Verdict::Fail, format!("not asked: {name} has failed")), None);
                 let judged =
-                    service::of_unit(facts, check, name, BoundRun::new(probed, None)).await;
+                    Finding::new(Verdict::Fail, format!("not asked: {name} has failed")).into();
+                let judged =
+                    service::of_unit(facts, check, name, BoundRun { judged, address: None }).await;
                 return Some(Rest::Judged(Box::new(judged.unwrap_or_else(unclear))));
             }
             _ => {}

@@ -1,9 +1,9 @@
 //! The `site` check: asks a site of a local web server as a visitor would. The watcher judges the answer.
 
 use super::{
+    Judged,
     bound_probe::BoundRun,
-    result::CheckRun,
-    service::{self, Judged},
+    service,
     site_log::SiteLog,
     site_placeholder::Placeholder,
     site_turns::Turns,
@@ -12,8 +12,8 @@ use super::{
 };
 use node_system::{
     environment::Environment,
-    facts::{Facts, service_memory::tell_watch},
-    managers::engines::{self, Container, ContainerError},
+    facts::Facts,
+    managers::engines::{Container, ContainerError},
     services::{loads, serving, uptime},
     sites::{self, Routing, Site, Sites},
 };
@@ -23,7 +23,7 @@ use protocol::{
     types::{service_status::ServiceStatus, verdict::Verdict},
 };
 use protocol_watch::{
-    Effect, Health, Input, NextVisit, Reach, Sample, SiteSample, Visit, life::SiteAnswer,
+    Finding, Health, NextVisit, Reach, Sample, ServiceId, SiteSample, Visit, life::SiteAnswer,
 };
 use std::time::{Duration, Instant};
 
@@ -54,7 +54,8 @@ pub(super) async fn probe(
     let (facts, all) = (&tools.facts, sites::all(&tools.facts).await);
     let found = all.as_ref().as_ref()?;
     let (all, mut cache) = (&found.sites, facts.run_memory().lock::<Cache>(check).await);
-    service::accept(facts, url, environment);
+    let id = &ServiceId::site(url);
+    service::accept(facts, id, environment);
     let Some(site) = all.iter().find(|site| site.url == url) else {
         return match without_server(facts, check, url, found).await? {
             Some(judged) => Ok(judged),
@@ -72,7 +73,7 @@ pub(super) async fn probe(
     let visit = if next.is_due { Some(with_route(site, request.await?).await) } else { None };
     let took = visit.as_ref().map(|it| it.took);
     let mut sample = SiteSample {
-        server: site.server_key().clone(),
+        server: site.server_id(),
         has_name: site.name.is_some(),
         may_have_moved: site.name.is_none() && all.iter().any(|it| it.name.is_some()),
         errors: new_errors(facts, check, site).await?,
@@ -80,14 +81,14 @@ pub(super) async fn probe(
     };
     let answer = visit.as_ref().map(|it| it.answer);
     if let Some(SiteAnswer::Status(_)) = answer {
-        serving::record_answer(facts, site.server_key());
+        serving::record_answer(facts, &sample.server);
     } else if answer == Some(SiteAnswer::None)
         && let Some(judged) = without_server(facts, check, url, found).await?
     {
         return Ok(judged);
     }
     if next.is_failing {
-        let up = (answer == Some(SiteAnswer::Status(502))).then_some(site.server_key().as_str());
+        let up = (answer == Some(SiteAnswer::Status(502))).then_some(&sample.server);
         sample.loads = loads::latest(facts, up).await;
     }
     if next.is_reach_due
@@ -96,16 +97,9 @@ pub(super) async fn probe(
     {
         sample.reach = reach(tools, site.address.port(), next.neighbor.as_deref()).await;
     }
-    let health = facts.services().judge(
-        &check.name,
-        url,
-        Sample::Site(Box::new(SiteSample { visit, ..sample })),
-    );
-    let mut judged = Judged::of_health(&health, url, &site.unit);
-    judged.details.has_page = health.effect() == Some(Effect::SomeErrors);
-    if health.effect() == Some(Effect::Timeouts) {
-        judged.details.status = Some(ServiceStatus::Frozen);
-    } else if let (Health::Works(_), Some(took)) = (health, took) {
+    let sample = Sample::Site(Box::new(SiteSample { visit, ..sample }));
+    let mut judged = Judged::from(facts.services().sample(&check.name, id, sample).finding);
+    if let Some(took) = took.filter(|_| judged.details.status == Some(ServiceStatus::Serving)) {
         judged.run = judged.run.timed(took, Thresholds::default());
     }
     Ok(judged)
@@ -161,19 +155,17 @@ async fn removed(facts: &Facts, check: &Check, url: &str, found: &Sites) -> Resu
     let all = &found.sites;
     let server = facts.services().ask(|it| it.server_of(url)).unwrap_or_default();
     let named =
-        Vec::from_iter(all.iter().filter(|it| *it.server_key() == server && it.name.is_some()));
+        Vec::from_iter(all.iter().filter(|it| it.server_id() == server && it.name.is_some()));
     let others = Vec::from_iter(named.iter().map(|it| it.url.clone()));
     let loaded = match named.first() {
         Some(site) => loaded(facts, site).await?.unwrap_or_default(),
         None => Duration::ZERO,
     };
-    let server = engines::name_in(&server).unwrap_or(&server);
     let is_asked = facts.shared::<AskedUrls>().0.lock().iter().any(|it| is_same_site(it, url));
     let is_kept = all.iter().any(|it| is_same_site(&it.url, url));
-    let is_wanted = found.units.contains(server) && !is_kept && is_asked;
+    let is_wanted = found.units.contains(&server.name) && !is_kept && is_asked;
     let sample = Sample::RemovedSite { others, loaded, is_wanted };
-    let health = facts.services().judge(&check.name, url, sample);
-    Ok(Judged::of_health(&health, url, if let Health::Absent(_) = health { "" } else { server }))
+    Ok(facts.services().sample(&check.name, &ServiceId::site(url), sample).finding.into())
 }
 
 /// Visitors may reach it on another port, or through a proxy that ends TLS. A site without a name has only its port.
@@ -192,35 +184,34 @@ async fn without_server(
     url: &str,
     listed: &Sites,
 ) -> Result<Option<Judged>, String> {
-    let Some(key) = facts.services().ask(|it| it.server_of(url)) else { return Ok(None) };
-    let failure = |server: &str| {
-        (CheckRun::new(Verdict::Fail, format!("{url} is down, because {server} doesn't run")), None)
-    };
-    if let Some(name) = engines::name_in(&key) {
+    let Some(server) = facts.services().ask(|it| it.server_of(url)) else { return Ok(None) };
+    let name = server.name.as_str();
+    let failure = Judged::from(Finding::new(
+        Verdict::Fail,
+        format!("{url} is down, because {name} doesn't run"),
+    ));
+    if server.is_container() {
         return match Container::find(name, None).await {
             Ok(found) if found.details.runs() => {
                 let waits = !listed.units.contains(name) && sites::is_starting(&found);
                 let health = Health::Waits(format!("waits for the server in {name}"));
-                Ok(waits.then(|| Judged::of_health(&health, url, name)))
+                Ok(waits.then(|| Finding::of_health(&health, url, name).into()))
             }
             Err(ContainerError::Missing(_)) => Ok(None),
             // The check of the engine's unit reports that.
             Err(error) => Err(error.to_string()),
             Ok(_) => {
-                let (environment, probed) = (Environment::default(), failure(name));
-                let judged = service::of_container(facts, (check, name), &environment, probed);
+                let environment = Environment::default();
+                let judged = service::of_container(facts, (check, name), &environment, failure);
                 Box::pin(judged).await.map(Some).map_err(|error| error.to_string())
             }
         };
-    } else if facts.systemd().unit(&key).await?.is_active() {
+    } else if facts.systemd().unit(name).await?.is_active() {
         return Ok(None);
     }
-    service::of_unit(facts, check, &key, BoundRun::new(failure(&key), None)).await.map(Some)
-}
-
-/// After a repair, only new errors say that a site or a service still fails.
-pub fn forget_page_errors(facts: &Facts, check: &Check) {
-    tell_watch(facts.services(), &Input::Repaired { check: check.name.clone() });
+    service::of_unit(facts, check, name, BoundRun { judged: failure, address: None })
+        .await
+        .map(Some)
 }
 
 async fn new_errors(facts: &Facts, check: &Check, site: &Site) -> Result<Vec<String>, String> {

@@ -1,10 +1,11 @@
 //! Remembers the volumes of `/etc/fstab` that were mounted, so that one is missed if a boot leaves it out.
 
 use node_system::facts::{Facts, mounts};
-use protocol_watch::life::Expectations;
+use protocol_watch::{
+    ServiceId, ServiceKind,
+    life::{Life, ServiceHistory},
+};
 use std::path::Path;
-
-const KEY: &str = "volume ";
 
 /// A container has no such file.
 pub(super) async fn fstab() -> String {
@@ -19,11 +20,14 @@ pub(super) async fn with_missing(
 ) -> Vec<String> {
     let is_permanent = |point: &str| mounts::is_permanent(fstab, Path::new(point));
     for point in points.iter().filter(|it| *it != "/" && is_permanent(it)) {
-        facts.services().expect(&format!("{KEY}{point}"), |it| it.should_run = true);
+        facts.services().live(&ServiceId::volume(point), Life::Mounted);
     }
-    for point in facts.services().that_should_run(KEY) {
+    let is_expected = |id: &ServiceId, it: &ServiceHistory| {
+        id.kind == ServiceKind::Volume && it.expected.should_run
+    };
+    for point in facts.services().ask(|it| it.names(is_expected)) {
         if !is_permanent(&point) {
-            facts.services().expect(&format!("{KEY}{point}"), Expectations::forget);
+            facts.services().live(&ServiceId::volume(&point), Life::Unwanted);
         } else if !points.contains(&point) && !is_being_mounted(facts, &point).await {
             points.push(point);
         }
@@ -45,16 +49,16 @@ mod tests {
     #[tokio::test]
     async fn volume_is_missed_after_a_boot_until_its_line_is_removed() {
         let folder = tempfile::tempdir().unwrap();
-        let (file, none) = (folder.path().join("services.json"), folder.path().join("none"));
+        let none = folder.path().join("none");
         let booted = || {
             let facts = Facts::of(Places { systemd: none.clone(), ..Places::default() });
-            facts.services().load(&file, &none);
+            facts.services().resume(folder.path(), &none);
             facts
         };
         let fstab = "a /data ext4 nofail\nb /spare ext4 nofail";
         let before = booted();
         with_missing(&before, fstab, vec!["/data".to_owned(), "/usb".to_owned()]).await;
-        before.services().save_at_stop(file.clone()).await;
+        before.services().save().await.unwrap();
         let after = booted();
         assert_eq!(with_missing(&after, fstab, Vec::new()).await, ["/data"]);
         assert_eq!(with_missing(&after, "", Vec::new()).await, [""; 0]);

@@ -1,9 +1,6 @@
 //! The `work` check: a unit or a container that runs must also do its work. Other checks report its end.
 
-use super::{
-    CheckRun,
-    service::{self, Judged},
-};
+use super::{Judged, service};
 use node_system::{
     environment::Environment,
     facts::Facts,
@@ -19,11 +16,8 @@ use node_system::{
     },
 };
 use parking_lot::Mutex;
-use protocol::{
-    document::{Check, spec::ServiceName},
-    types::service_status::ServiceStatus,
-};
-use protocol_watch::{Run, Sample};
+use protocol::document::{Check, spec::ServiceName};
+use protocol_watch::{Finding, Run, Sample, ServiceId};
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -65,9 +59,9 @@ pub(crate) async fn candidates(facts: &Facts) -> Result<Vec<String>, String> {
             let all =
                 units.as_ref().as_ref()?.iter().filter(|unit| !unit.is_down() && !unit.delegate);
             let watched = all.filter(|unit| {
-                let expected = host.services().get(&unit.name).expected;
+                let expected = host.services().get(&unit.id()).expected;
                 (unit.is_lasting() || expected.should_run)
-                    && (host.services().ask(|it| it.had_processes(&unit.name))
+                    && (host.services().ask(|it| it.had_processes(&unit.id()))
                         || !members::in_cgroup(&unit.control_group).is_empty())
             });
             Ok(Units(watched.map(|unit| unit.name.clone()).collect()))
@@ -75,7 +69,7 @@ pub(crate) async fn candidates(facts: &Facts) -> Result<Vec<String>, String> {
         names.clone_from(&found.await.as_ref().as_ref()?.0);
     }
     let mut containers = facts.shared::<RecentContainers>().names();
-    containers.extend(engines::keys("", None).iter().flat_map(|it| facts.services().expected(it)));
+    containers.extend(engines::known(facts, None, |it| it.was_seen_running));
     names.extend(containers.iter().map(|name| format!("container:{name}")));
     Ok(names)
 }
@@ -87,13 +81,12 @@ pub(super) async fn probe(
     environment: &Environment,
 ) -> Result<Judged, String> {
     let (name, mut memory) = (service.as_str(), facts.run_memory().lock::<Memory>(check).await);
-    let (subject, is_only_check) = if let ServiceName::Unit(_) = service {
-        let unit = facts.systemd().known_unit(name).await?;
+    let subject = if let ServiceName::Unit(_) = service {
+        let (unit, id) = (facts.systemd().known_unit(name).await?, ServiceId::unit(name));
         if !unit.is_active() {
-            service::accept(facts, name, environment);
+            service::accept(facts, &id, environment);
             let sample = Sample::Down { clients: None, is_removed: unit.is_missing() };
-            let health = facts.services().judge(&check.name, name, sample);
-            return Ok(Judged::of_health(&health, name, name).with_effect(health.effect()));
+            return Ok(facts.services().sample(&check.name, &id, sample).finding.into());
         }
         let manager = programs::manager_in(facts, name).await?;
         let members =
@@ -102,12 +95,12 @@ pub(super) async fn probe(
         let own = manager
             .iter()
             .flat_map(|_| programs::watched(facts))
-            .map(|it| facts.services().get(&it));
+            .map(|it| facts.services().get(&ServiceId::program(&it)));
         let own = own.filter(|it| it.expected.manager_unit.as_deref() == Some(name));
         let loaded =
             own.filter_map(|it| Some(it.run()?.started)).fold(unit.state_change, Duration::max);
         let load = format!("{} {} {manager:?}", unit.run_id(), loaded.as_secs());
-        let subject = Subject::new(name.to_owned(), members, load, unit.started());
+        let subject = Subject::new(id, members, load, unit.started());
         let run = Run {
             // An init script has this setting too, but no main process.
             has_guests: unit.spares_children() && unit.main_pid != 0 && manager.is_none(),
@@ -116,12 +109,10 @@ pub(super) async fn probe(
             watchdog: unit.watchdog(),
             has_failed_reload: unit.has_failed_reload(),
             has_test: has_test(&unit),
+            is_only_check: unit.has_exited(),
             ..subject.run
         };
-        (
-            Subject { run, is_custom: unit.is_custom() || manager.is_some(), ..subject },
-            unit.has_exited(),
-        )
+        Subject { run, is_custom: unit.is_custom() || manager.is_some(), ..subject }
     } else {
         memory.container.take_if(|(pid, _)| !facts.places().proc.join(pid.to_string()).exists());
         if memory.container.is_none() {
@@ -131,27 +122,22 @@ pub(super) async fn probe(
             return ended_container(facts, check, name, environment).await;
         };
         facts.shared::<RecentContainers>().keep(name);
-        (subject, false)
+        subject
     };
-    service::accept(facts, &subject.key, environment);
-    let health = work::examine(facts, check, subject).await?;
-    let mut judged = Judged::of_health(&health, name, name).with_effect(health.effect());
-    judged.run = with_usage(judged.run, work::usage(facts, check).await);
-    judged.details.status.take_if(|it| *it == ServiceStatus::Serving && !is_only_check);
-    Ok(judged)
+    service::accept(facts, &subject.id, environment);
+    let sampled = work::examine(facts, check, subject).await?;
+    Ok(with_usage(sampled.finding.into(), work::usage(facts, check).await))
 }
 
-pub(super) fn with_usage(
-    run: CheckRun,
-    (processor, bytes): (Option<f64>, Option<u64>),
-) -> CheckRun {
+pub(super) fn with_usage(judged: Judged, (processor, bytes): (Option<f64>, Option<u64>)) -> Judged {
     let kibibytes = bytes.map(|it| u32::try_from(it >> 10).unwrap_or(u32::MAX));
     let memory = kibibytes.map(|it| (f64::from(it) / 102.4).round() / 10.0);
     let all = [("processor", processor, "%"), ("memory", memory, "MiB")];
-    all.into_iter().fold(run, |run, (label, value, unit)| match value {
+    let run = all.into_iter().fold(judged.run, |run, (label, value, unit)| match value {
         Some(value) => run.with(label, value, unit, [None; 2]),
         None => run,
-    })
+    });
+    Judged { run, ..judged }
 }
 
 /// Only this check sees the clients of a container that someone has removed.
@@ -161,17 +147,17 @@ async fn ended_container(
     name: &str,
     environment: &Environment,
 ) -> Result<Judged, String> {
-    let Some(key) = facts.services().ask(|it| it.key_of(&check.name)) else {
-        return Ok(Judged::absent(format!("{name} doesn't run"), name));
+    let Some(id) = facts.services().ask(|it| it.id_of(&check.name)) else {
+        return Ok(Finding::absent(format!("{name} doesn't run"), name).into());
     };
-    service::accept(facts, &key, environment);
-    let expected = facts.services().get(&key).expected;
+    service::accept(facts, &id, environment);
+    let expected = facts.services().get(&id).expected;
     let is_removed = expected.uninstalled_at.is_some() || expected.origin.is_lost;
-    let health = work::examine_ended(facts, check, &key, is_removed).await?;
-    if is_removed && !facts.services().ask(|it| it.lost_ports(&key)).is_empty() {
+    let sampled = work::examine_ended(facts, check, &id, is_removed).await?;
+    if is_removed && !facts.services().ask(|it| it.lost_ports(&id)).is_empty() {
         facts.shared::<RecentContainers>().keep(name);
     }
-    Ok(Judged::of_health(&health, name, name).with_effect(health.effect()))
+    Ok(sampled.finding.into())
 }
 
 /// The `container` check reports an engine that doesn't answer.
@@ -186,7 +172,7 @@ async fn running_container(name: &str) -> Option<(i32, Subject)> {
         output: Some(&details.log_path).filter(|path| !path.is_empty()).map(Into::into),
         journal: Some(Source::Container(name.to_owned())),
         published: details.host_config.published(),
-        ..Subject::new(container.key(), members, started.to_string(), at)
+        ..Subject::new(container.id(), members, started.to_string(), at)
     };
     Some((details.state.pid, subject))
 }

@@ -87,7 +87,7 @@ struct Inner {
     repaired: Mutex<Option<Instant>>,
     collections: Arc<AtomicU64>,
     run_memory: run_memory::RunMemory,
-    services: service_memory::ServiceMemory,
+    services: Arc<service_memory::ServiceMemory>,
 }
 
 /// One slot for each requested path.
@@ -142,7 +142,7 @@ impl Facts {
         &self.0.run_memory
     }
 
-    pub fn services(&self) -> &service_memory::ServiceMemory {
+    pub fn services(&self) -> &Arc<service_memory::ServiceMemory> {
         &self.0.services
     }
 

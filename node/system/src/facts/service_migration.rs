@@ -1,21 +1,36 @@
-//! Turns what releases up to 0.4.0 have learned on a host into the state of the watcher.
+//! Turns the files of releases up to 0.5.0 into the state of the watcher. They stay, so that a host can roll back.
 
 use node_disk::durable_file::read_if_present;
-use protocol::formats::host_records::{Incidents, Services};
-use protocol_watch::Watch;
+use protocol::formats::host_records::{
+    FILES, Failures, INCIDENTS, LifeWith, Part, Services, USELESS,
+};
+use protocol_watch::{GoodState, ServiceId, Watch, life::ServiceHistory};
+use serde::de::{DeserializeOwned, IgnoredAny};
 use std::path::Path;
 
-/// Takes the content and the path of `services.json`. `None` if it has the watcher already.
-pub(crate) fn migrate(bytes: &[u8], file: &Path) -> serde_json::Result<Option<Watch>> {
-    let Some(services) = serde_json::from_slice::<Services<_>>(bytes)?.good_states() else {
-        return Ok(None);
+/// Takes the content of `services.json`. Also returns the ID of the boot in which that was written.
+pub(super) fn migrate(bytes: &[u8], data: &Path) -> serde_json::Result<(String, Watch)> {
+    let Services::<_, ServiceHistory, _> { boot, services, watch } = serde_json::from_slice(bytes)?;
+    let watch = match watch {
+        Some(watch) => watch,
+        None => {
+            let old: Services<ServiceId, LifeWith<GoodState>, IgnoredAny> =
+                serde_json::from_slice(bytes)?;
+            let good = old.services.into_iter().map(|(id, it)| (id, it.expected));
+            Watch::knowing(good.collect(), part::<Failures>(data, INCIDENTS).failures)
+        }
     };
-    let incidents = || -> anyhow::Result<Incidents> {
-        let bytes = read_if_present(&file.with_file_name(Incidents::PATH))?;
-        Ok(bytes.map(|it| serde_json::from_slice(&it)).transpose()?.unwrap_or_default())
+    Ok((
+        boot,
+        watch.with_parts(services, part(data, FILES), (part(data, INCIDENTS), part(data, USELESS))),
+    ))
+}
+
+/// Those releases also took a damaged part for a missing one.
+fn part<T: DeserializeOwned + Default>(data: &Path, name: &str) -> T {
+    let read = || -> anyhow::Result<Option<Part<T>>> {
+        Ok(read_if_present(&data.join(name))?.map(|it| serde_json::from_slice(&it)).transpose()?)
     };
-    let incidents = incidents().inspect_err(
-        |error| tracing::warn!(%error, "the beginnings of the open failures are lost"),
-    );
-    Ok(Some(Watch::knowing(services, incidents.unwrap_or_default().failures())))
+    let read = read().inspect_err(|error| tracing::warn!(name, %error, "this file is left out"));
+    read.ok().flatten().map(|it| it.value).unwrap_or_default()
 }

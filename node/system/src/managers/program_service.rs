@@ -14,8 +14,11 @@ use crate::{
 };
 use node_disk::blocking::run_blocking;
 use protocol_watch::{
+    ServiceId,
     gate::Rival,
-    life::{Activity, Phase, ServiceFacts, ServiceHistory, ServiceRun, ServiceState},
+    life::{
+        Activity, Life, Phase, ProgramRun, ServiceFacts, ServiceHistory, ServiceRun, ServiceState,
+    },
 };
 use std::{net::Ipv4Addr, sync::Arc};
 
@@ -75,9 +78,11 @@ impl ProgramService {
                     };
                     if found.program.runs() {
                         let (members, ip) = (found.members(), Some(Ipv4Addr::LOCALHOST.into()));
-                        databases::record(host, name, ip, move |proc| members.pids(proc))
-                            .await
-                            .map_err(ProgramError::Unknown)?;
+                        databases::record(host, &ServiceId::program(name), ip, move |proc| {
+                            members.pids(proc)
+                        })
+                        .await
+                        .map_err(ProgramError::Unknown)?;
                     }
                     return Ok(found);
                 }
@@ -132,7 +137,7 @@ impl ProgramService {
 
     /// Restarts it if it runs.
     pub async fn start(&self) -> Result<(), String> {
-        self.host.services().update(&self.name, |history| history.started_by_step = Some(uptime()));
+        self.host.services().live(&ServiceId::program(&self.name), Life::StartedByStep);
         let started = self.manager.start(&self.program).await;
         started.map_err(|why| format!("{} could not start {}: {why}", self.manager.name, self.name))
     }
@@ -150,22 +155,16 @@ fn record(
         Some(stem).filter(|stem| *stem != one.name && one.name.contains([':', '@']))
     }
     let end = if let Phase::Ended(end) = program.facts.phase { Some(end) } else { None };
-    let is_stopped = end.is_some_and(|end| end.is_intended());
-    let is_retired = is_stopped
-        && all.iter().any(|it| it.runs() && group(it).is_some() && group(it) == group(program));
-    host.services().update(name, |history| {
-        let earlier = history.run().filter(|_| program.follows_failure);
-        let restarts = earlier.map_or(0, |run| run.restarts + 1);
-        if !program.run.id.is_empty() {
-            history.record(ServiceRun { restarts, ..program.run.clone() }, 0, uptime());
-        }
-        history.was_seen_running |= program.runs();
-        history.seen_ended_at = end.map(|_| history.seen_ended_at.unwrap_or_else(uptime));
-        // A later agent wouldn't know of a stop after a crash.
-        history.was_stopped = history.was_stopped.max(is_stopped.then_some(true));
-        let expected = &mut history.expected;
-        expected.should_run =
-            program.should_run && !is_retired && (program.runs() || expected.should_run);
-        expected.manager_unit.clone_from(&manager.unit);
-    })
+    let seen = ProgramRun {
+        run: program.run.clone(),
+        runs: program.runs(),
+        end,
+        follows_failure: program.follows_failure,
+        should_run: program.should_run,
+        has_sibling: end.is_some()
+            && all.iter().any(|it| it.runs() && group(it).is_some() && group(it) == group(program)),
+        manager_unit: manager.unit.clone(),
+    };
+    host.services().live(&ServiceId::program(name), Life::Program(seen));
+    host.services().get(&ServiceId::program(name))
 }

@@ -15,7 +15,11 @@ use crate::facts::{
     sockets,
 };
 use node_net::accounts::User;
-use protocol_watch::{BootGap, gate::Rival, life::Phase};
+use protocol_watch::{
+    BootGap, ServiceId, ServiceKind,
+    gate::Rival,
+    life::{Life, Phase},
+};
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
@@ -35,8 +39,6 @@ const KEPT_WHILE_DOWN: Duration = Duration::from_secs(12);
 const KEPT_MIN: Duration = Duration::from_secs(1);
 
 const MANAGERS_OF_USER_MAX: u32 = 3;
-
-const KINDS: [&str; 3] = ["supervisord/", "pm2/", "systemd/"];
 
 type Answer = Result<Arc<Vec<Program>>, ManagerError>;
 
@@ -66,10 +68,6 @@ struct Search {
     sockets: BTreeMap<u64, String>,
     users: Vec<i32>,
     managers: Vec<Arc<Manager>>,
-}
-
-pub fn is_program(name: &str) -> bool {
-    KINDS.iter().any(|kind| name.starts_with(kind))
 }
 
 /// Whether it is supervisord or pm2, even without a socket.
@@ -111,7 +109,8 @@ pub async fn names(facts: &Facts, patterns: &[&str]) -> Result<(Vec<String>, Vec
         ownership::user_in(manager).is_none_or(|it| ownership::is_named(it, patterns))
     };
     // It stays one of the host while it is down.
-    let has_served = |name: &String| facts.services().get(name).expected.serves_host;
+    let has_served =
+        |name: &String| facts.services().get(&ServiceId::program(name)).expected.serves_host;
     for (manager, answer) in all.iter().zip(answers) {
         let programs = match answer {
             Ok(programs) => programs,
@@ -125,11 +124,11 @@ pub async fn names(facts: &Facts, patterns: &[&str]) -> Result<(Vec<String>, Vec
             let serves = ownership::serves_host(facts, manager, &programs).await?;
             for name in own.iter().filter(|it| !has_served(it)) {
                 if serves {
-                    facts.services().expect(name, |it| it.serves_host = true);
+                    facts.services().live(&ServiceId::program(name), Life::ServesHost);
                 } else if !manager.has_checks.load(Ordering::Relaxed)
-                    && facts.services().get(name).expected.should_run
+                    && facts.services().get(&ServiceId::program(name)).expected.should_run
                 {
-                    facts.services().expect(name, |it| it.should_run = false);
+                    facts.services().live(&ServiceId::program(name), Life::Unwanted);
                 }
             }
             own.retain(has_served);
@@ -153,10 +152,9 @@ pub async fn names(facts: &Facts, patterns: &[&str]) -> Result<(Vec<String>, Vec
 
 /// The programs that a check has seen run.
 pub fn watched(facts: &Facts) -> Vec<String> {
-    let of_kind = |kind| {
-        facts.services().that_should_run(kind).into_iter().map(move |name| format!("{kind}{name}"))
-    };
-    KINDS.into_iter().flat_map(of_kind).collect()
+    facts
+        .services()
+        .ask(|it| it.names(|id, it| id.kind == ServiceKind::Program && it.expected.should_run))
 }
 
 fn lives(proc: &Path, pid: i32) -> bool {
@@ -278,8 +276,10 @@ impl Manager {
                 Client::Supervisord(socket) => supervisord::list(&self.owner, socket).await,
                 Client::Pm2(socket) => pm2::list(&self.owner, socket).await,
                 Client::User(systemd) => {
-                    let mut names = facts.services().that_should_run(&format!("{}/", self.name));
-                    names.retain(|name| !name.contains('/'));
+                    let own = |name: &String| {
+                        Some(name.rsplit_once('/').filter(|it| it.0 == self.name)?.1.to_owned())
+                    };
+                    let names = watched(facts).iter().filter_map(own).collect();
                     users::list(systemd, names, is_for_step).await
                 }
             }

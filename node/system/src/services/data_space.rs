@@ -5,7 +5,10 @@
 use super::configuration::changed_at;
 use crate::facts::{Facts, filesystems};
 use node_disk::blocking::run_blocking;
-use protocol_watch::life::{DataSpace, ServiceHistory};
+use protocol_watch::{
+    ServiceId,
+    life::{DataSpace, Life, ServiceHistory},
+};
 use std::{
     fs,
     path::Path,
@@ -17,7 +20,11 @@ const FREE_BYTES_MIN: u64 = 32 << 20;
 const PATHS_MAX: usize = 200_000;
 
 /// Updates the history of a unit that has been failed for this time.
-pub(crate) async fn record(facts: &Facts, unit: &str, failed_for: Duration) -> Result<(), String> {
+pub(crate) async fn record(
+    facts: &Facts,
+    unit: &ServiceId,
+    failed_for: Duration,
+) -> Result<(), String> {
     let history = facts.services().get(unit);
     let has_failed_start = history.was_begun_by_step();
     let ServiceHistory { data_folder: Some(folder), space, .. } = history else { return Ok(()) };
@@ -39,7 +46,7 @@ pub(crate) async fn record(facts: &Facts, unit: &str, failed_for: Duration) -> R
         }
     };
     let space = run_blocking(look).await.map_err(|error| error.to_string())?;
-    facts.services().update(unit, |history| history.space = space);
+    facts.services().live(unit, Life::Space(space));
     Ok(())
 }
 

@@ -3,6 +3,7 @@
 use super::members::{open_files, text};
 use crate::facts::{Facts, service_memory::uptime, sockets};
 use node_disk::blocking::run_blocking;
+use protocol_watch::{ServiceId, life::Life};
 use std::{
     fs,
     io::{self, Read, Write},
@@ -19,7 +20,7 @@ const FILES_MAX: usize = 1_024;
 /// Updates the history of a running service. `ip` reaches it if it listens on all its addresses.
 pub async fn record(
     facts: &Facts,
-    service: &str,
+    service: &ServiceId,
     ip: Option<IpAddr>,
     members: impl FnOnce(&Path) -> Vec<i32> + Send + 'static,
 ) -> Result<(), String> {
@@ -30,11 +31,8 @@ pub async fn record(
             let found = has_replicas(&proc, &pids, ip);
             (found, found.and_then(|_| data_folder(&proc, &pids)))
         });
-        let (found, folder) = found.await.map_err(|error| error.to_string())?;
-        facts.services().update(service, |history| {
-            history.record_replicas(found, uptime());
-            history.data_folder = folder.or(history.data_folder.take());
-        });
+        let (has_replicas, data_folder) = found.await.map_err(|error| error.to_string())?;
+        facts.services().live(service, Life::Replicas { has_replicas, data_folder });
     }
     Ok(())
 }

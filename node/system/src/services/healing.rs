@@ -9,7 +9,7 @@ use crate::{
     sites::{self, Routing},
 };
 use node_disk::blocking::run_blocking;
-use protocol_watch::{Progress, ReasonToAsk, Stall, Suspect, gate::Suspension};
+use protocol_watch::{Progress, ReasonToAsk, ServiceId, Stall, Suspect, gate::Suspension};
 use rustix::process::{Pid, Signal, kill_process};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -23,9 +23,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// A service that runs, whichever manager it has.
 #[derive(Debug)]
 pub struct Running {
-    name: String,
-    /// Only a container has a key that differs from its name.
-    key: String,
+    id: ServiceId,
     /// How long a process may run that the engine starts in it.
     health_check_takes: Duration,
     members: Members,
@@ -37,31 +35,29 @@ pub struct Running {
 impl Running {
     pub(super) fn of_unit(UnitService { state, .. }: &UnitService) -> Self {
         let all =
-            Self::new(&state.name, Members::Cgroup(state.control_group.clone()), state.started());
+            Self::new(state.id(), Members::Cgroup(state.control_group.clone()), state.started());
         let has_guests = state.main_pid != 0 && (state.spares_children() || state.delegate);
         if has_guests { Self { own: Members::One(state.main_pid), ..all } } else { all }
     }
 
     pub(super) fn of_program(program: &ProgramService) -> Self {
-        Self::new(&program.name, program.members(), program.program.run.started)
+        Self::new(ServiceId::program(&program.name), program.members(), program.program.run.started)
     }
 
     pub(super) fn of_container(ContainerService { container, .. }: &ContainerService) -> Self {
         let (details, members) =
             (&container.details, Members::OwnOfContainer(container.details.state.pid));
         Self {
-            key: container.key(),
             health_check_takes: details
                 .health_timeout()
                 .map(|it| it + ENDED_WITHIN)
                 .unwrap_or_default(),
-            ..Self::new(container.name(), members, container.started())
+            ..Self::new(container.id(), members, container.started())
         }
     }
 
-    fn new(name: &str, members: Members, started: Duration) -> Self {
-        let (name, key, own) = (name.to_owned(), name.to_owned(), members.clone());
-        Self { name, key, health_check_takes: Duration::ZERO, members, own, started }
+    fn new(id: ServiceId, members: Members, started: Duration) -> Self {
+        Self { id, health_check_takes: Duration::ZERO, own: members.clone(), members, started }
     }
 
     /// Whether someone runs a shell or a job in its container, as with `docker exec`.
@@ -108,7 +104,7 @@ impl Running {
         {
             match kill_process(pid, Signal::CONT) {
                 Ok(()) | Err(rustix::io::Errno::SRCH) => {}
-                Err(error) => return Err(format!("{} got no signal: {error}", self.name)),
+                Err(error) => return Err(format!("{} got no signal: {error}", self.id.name)),
             }
         }
         Ok(())
@@ -116,15 +112,13 @@ impl Running {
 
     /// Adds the facts about its run to what the search for the cause has found.
     pub fn suspect(&self, facts: &Facts, found: Suspect) -> Suspect {
-        let has_served = facts.services().get(&self.key).has_served_since(self.started);
-        let (name, key) = (self.name.clone(), self.key.clone());
-        Suspect { name, key, started: self.started, has_served, ..found }
+        let has_served = facts.services().get(&self.id).has_served_since(self.started);
+        Suspect { id: self.id.clone(), started: self.started, has_served, ..found }
     }
 
     /// Takes at least eight seconds.
     pub async fn progress(&self, facts: &Facts, suspect: &Suspect) -> Result<Progress, String> {
-        let usual =
-            facts.services().ask(|it| it.usual_timers(&self.name, &self.key, watch_time().wall));
+        let usual = facts.services().ask(|it| it.usual_timers(&self.id, watch_time().wall));
         progress::observe(facts, (&self.members, &usual), suspect).await
     }
 
@@ -161,9 +155,4 @@ pub async fn reload_container(facts: &Facts, name: &str) -> Result<(), String> {
     let pid = Pid::from_raw(pid).ok_or(format!("{name} has no process"))?;
     kill_process(pid, Signal::HUP)
         .map_err(|error| format!("nginx in {name} got no signal: {error}"))
-}
-
-/// Whether a client has reached it since this time.
-pub fn has_served_since(facts: &Facts, service: &str, time: Duration) -> bool {
-    facts.services().get(service).has_served_since(time)
 }

@@ -18,7 +18,7 @@ pub async fn memory_hog(facts: &Facts) -> Option<(String, u64)> {
     let has_programs = crate::managers::programs::manager_in(facts, &name).await.ok()?.is_some();
     let counts = 200 * used > total * u64::from(percent)
         && !(has_programs || state.spares_children() || state.delegate)
-        && !facts.services().get(&name).is_database
+        && !facts.services().get(&state.id()).is_database
         && facts.services().ask(|it| it.is_open_to_restart(&name, uptime()));
     counts.then_some((name, used / 1_024))
 }

@@ -8,6 +8,7 @@ use crate::{
     },
     managers::systemd::UnitState,
 };
+use protocol_watch::{ServiceId, life::Life};
 use std::{collections::BTreeSet, time::Duration};
 
 /// The kernel lists a closed connection for this long.
@@ -44,8 +45,8 @@ impl UsedPorts {
     }
 }
 
-pub fn record_answer(facts: &Facts, unit: &str) {
-    facts.services().update(unit, |history| history.served_at = Some(uptime()));
+pub fn record_answer(facts: &Facts, id: &ServiceId) {
+    facts.services().live(id, Life::Served(uptime()));
 }
 
 /// For a unit whose check sends no request.
@@ -54,17 +55,17 @@ pub async fn record_connections(
     unit: &UnitState,
     ports: &[u16],
 ) -> Result<(), String> {
-    record_use(facts, &unit.name, [unit.started(), unit.active_exit], ports).await
+    record_use(facts, &unit.id(), [unit.started(), unit.active_exit], ports).await
 }
 
 /// For any service, with its start and the end of its run before that.
 pub(crate) async fn record_use(
     facts: &Facts,
-    name: &str,
+    id: &ServiceId,
     [started, earlier_end]: [Duration; 2],
     ports: &[u16],
 ) -> Result<(), String> {
-    if ports.is_empty() || facts.services().get(name).has_served_since(started) {
+    if ports.is_empty() || facts.services().get(id).has_served_since(started) {
         return Ok(());
     }
     let [age, since_read] = [started, *READ_AT.lock()].map(|at| uptime().saturating_sub(at));
@@ -80,9 +81,7 @@ pub(crate) async fn record_use(
         .iter()
         .any(|port| used.open.contains(port) || (counts_closed && used.closed.contains(port)))
     {
-        facts
-            .services()
-            .update(name, |history| history.served_at = history.served_at.max(Some(used.at)));
+        facts.services().live(id, Life::Served(used.at));
     }
     Ok(())
 }

@@ -3,12 +3,12 @@
 use super::{ContainerService, ProgramService, UnitService, healing::Running, uptime};
 use crate::{
     facts::{FRESH, Facts},
-    managers::{engines::listing, programs, systemd::left_down::left_down},
+    managers::{engines::listing, programs, systemd::left_down::down_facts},
 };
-use protocol::types::healing::LeftDown;
 use protocol_watch::{
-    gate::{Intent, Rival, Tenants},
-    life::{Phase, Purpose, ServiceFacts, ServiceHistory},
+    DownFacts, ServiceId,
+    gate::{Rival, Tenants},
+    life::{Phase, ServiceFacts, ServiceHistory},
 };
 use std::{path::Path, time::Duration};
 
@@ -81,25 +81,27 @@ impl Target {
         })
     }
 
-    pub fn intent(&self, host: &Facts) -> Intent {
-        let (key, is_wanted) = match self {
-            Self::Unit(it) => {
-                let has_socket = it.state.triggered_by.iter().any(|it| it.ends_with(".socket"));
-                (it.state.name.clone(), has_socket || it.state.starts_at_boot())
-            }
-            // It has the ports of its application, as after `compose run`.
-            Self::Container(it) if it.facts.purpose == Purpose::Job => return Intent::Unstated,
-            Self::Container(it) => (it.container.key(), false),
-            Self::Program(it) if it.program.forbids_restart => return Intent::NoRestart,
-            Self::Program(it) => (it.name.clone(), it.history.expected.should_run),
-        };
-        let is_lasting = is_wanted || host.services().ask(|it| it.had_ports(&key));
-        if is_lasting { Intent::Lasting } else { Intent::Unstated }
+    pub fn id(&self) -> ServiceId {
+        match self {
+            Self::Unit(it) => it.state.id(),
+            Self::Container(it) => it.container.id(),
+            Self::Program(it) => ServiceId::program(&it.name),
+        }
     }
 
-    pub async fn left_down(&self, host: &Facts) -> Result<Option<LeftDown>, String> {
-        let Self::Unit(unit) = self else { return Ok(None) };
-        Ok(left_down(host, unit).await?.map(|(reason, _)| reason))
+    /// Whether a boot or a socket starts it.
+    pub fn is_started_by_system(&self) -> bool {
+        let has_socket =
+            |it: &UnitService| it.state.triggered_by.iter().any(|it| it.ends_with(".socket"));
+        matches!(self, Self::Unit(it) if has_socket(it) || it.state.starts_at_boot())
+    }
+
+    pub fn forbids_restart(&self) -> bool {
+        matches!(self, Self::Program(it) if it.program.forbids_restart)
+    }
+
+    pub async fn down_facts(&self, host: &Facts) -> Result<Option<DownFacts>, String> {
+        if let Self::Unit(unit) = self { down_facts(host, unit).await } else { Ok(None) }
     }
 
     /// Also finds the units that start with it.

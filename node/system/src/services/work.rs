@@ -11,12 +11,12 @@ use super::{
     usage::{Usage, memory_of},
 };
 use crate::{
-    facts::{Facts, sockets::Queues},
+    facts::{Facts, service_memory::Sampled, sockets::Queues},
     managers::systemd::journal_stream::{JournalStream, Line, Source},
 };
 use node_disk::blocking::run_blocking;
 use protocol::document::Check;
-use protocol_watch::{Clients, Health, Run, Sample, Timer, WorkSample};
+use protocol_watch::{Clients, Run, Sample, ServiceId, Timer, WorkSample};
 use std::{
     net::SocketAddr,
     path::{Path, PathBuf},
@@ -26,8 +26,7 @@ use std::{
 /// A running service.
 #[derive(Debug, Clone)]
 pub struct Subject {
-    /// Its key in the history.
-    pub key: String,
+    pub id: ServiceId,
     pub members: Members,
     pub run: Run,
     /// The file in which its manager keeps its output.
@@ -40,14 +39,14 @@ pub struct Subject {
 }
 
 impl Subject {
-    pub fn new(key: String, members: Members, load: String, started: Duration) -> Self {
+    pub fn new(id: ServiceId, members: Members, load: String, started: Duration) -> Self {
         let journal = if let Members::Cgroup(group) = &members {
             Some(Source::Cgroup(group.clone()))
         } else {
             None
         };
         let run = Run { load, started, loaded: started, needs_ports: true, ..Run::default() };
-        Self { key, members, run, journal, output: None, is_custom: true, published: Vec::new() }
+        Self { id, members, run, journal, output: None, is_custom: true, published: Vec::new() }
     }
 }
 
@@ -63,20 +62,20 @@ struct Sampler {
     has_hidden_timers: bool,
 }
 
-pub async fn examine(facts: &Facts, check: &Check, subject: Subject) -> Result<Health, String> {
+pub async fn examine(facts: &Facts, check: &Check, subject: Subject) -> Result<Sampled, String> {
     let (mut sampler, proc) =
         (facts.run_memory().lock::<Sampler>(check).await, facts.places().proc.clone());
-    let (queues, services, key) = (facts.queues().await, facts.services(), &subject.key.clone());
+    let (queues, services, id) = (facts.queues().await, facts.services(), &subject.id.clone());
     let has_own_logs = !subject.run.has_guests
         && (subject.is_custom
             || sampler.census.addresses().next().is_some()
-            || services.get(key).expected.should_run);
+            || services.get(id).expected.should_run);
     let source = subject.journal.as_ref().filter(|_| {
         (has_own_logs || !sampler.census.queues.is_empty()) && facts.places().systemd.exists()
     });
     let lines = source.map(|it| facts.shared::<JournalStream>().take(it)).unwrap_or_default();
-    let rejected = services.ask(|it| it.rejected_file(key));
-    let may_be_restarted = !subject.run.has_guests && !services.get(key).is_database;
+    let rejected = services.ask(|it| it.rejected_file(id));
+    let may_be_restarted = !subject.run.has_guests && !services.get(id).is_database;
     let read = run_blocking(move || {
         let mut sample =
             sampler.read(&proc, &subject, queues.as_ref().as_ref()?, &lines, has_own_logs);
@@ -90,9 +89,9 @@ pub async fn examine(facts: &Facts, check: &Check, subject: Subject) -> Result<H
     if sample.run.needs_ports {
         let drained = sampler.census.queues.values().filter(|(_, waiting)| *waiting == 0);
         let ports = Vec::from_iter(drained.filter_map(|(address, _)| Some((*address)?.port())));
-        serving::record_use(facts, key, [sample.run.started; 2], &ports).await?;
+        serving::record_use(facts, id, [sample.run.started; 2], &ports).await?;
     }
-    sample.has_served = services.get(key).has_served_since(sample.run.started);
+    sample.has_served = services.get(id).has_served_since(sample.run.started);
     if let Some(proxy) = &sampler.proxy {
         // Its own check reports a proxy that hangs.
         let table = proxy
@@ -101,10 +100,10 @@ pub async fn examine(facts: &Facts, check: &Check, subject: Subject) -> Result<H
             .inspect_err(|error| tracing::debug!(%error, "the backends of HAProxy are unknown"));
         sample.backends = table.ok().as_deref().map(backends::down_in);
     }
-    if sample.logged.has_requests || services.ask(|it| it.deviates(key)) {
+    if sample.logged.has_requests || services.ask(|it| it.deviates(id)) {
         sample.loads = loads::latest(facts, None).await;
     }
-    Ok(sampler.judge(facts, check, key, Sample::Work(sample)))
+    Ok(sampler.judge(facts, check, id, Sample::Work(sample)))
 }
 
 /// The processor time in percent and the memory in bytes, from the sample that [`examine`] has just taken.
@@ -117,12 +116,12 @@ pub async fn usage(facts: &Facts, check: &Check) -> (Option<f64>, Option<u64>) {
 pub async fn examine_ended(
     facts: &Facts,
     check: &Check,
-    key: &str,
+    id: &ServiceId,
     is_removed: bool,
-) -> Result<Health, String> {
+) -> Result<Sampled, String> {
     let mut sampler = facts.run_memory().lock::<Sampler>(check).await;
     let clients = Some(sampler.clients(Vec::new(), facts.queues().await.as_ref().as_ref()?));
-    Ok(sampler.judge(facts, check, key, Sample::Down { clients, is_removed }))
+    Ok(sampler.judge(facts, check, id, Sample::Down { clients, is_removed }))
 }
 
 impl Sampler {
@@ -195,9 +194,9 @@ impl Sampler {
         Clients { own, open, asked: self.attempts.take() }
     }
 
-    fn judge(&mut self, facts: &Facts, check: &Check, key: &str, sample: Sample) -> Health {
-        let health = facts.services().judge(&check.name, key, sample);
-        self.attempts.watch(&facts.services().ask(|it| it.lost_ports(key)));
-        health
+    fn judge(&mut self, facts: &Facts, check: &Check, id: &ServiceId, sample: Sample) -> Sampled {
+        let sampled = facts.services().sample(&check.name, id, sample);
+        self.attempts.watch(&facts.services().ask(|it| it.lost_ports(id)));
+        sampled
     }
 }

@@ -22,6 +22,7 @@ use crate::{
         uptime,
     },
 };
+use protocol_watch::life::Life;
 use std::{collections::BTreeSet, net::SocketAddr, path::Path, time::Duration};
 
 /// A script may run before the server of a container, and the list of sites follows later.
@@ -47,7 +48,7 @@ pub(super) fn add(found: &mut Sites, all: &Containers, proc: &Path, memory: &Ser
             pids.iter().map(|pid| (*pid, members::text(proc, *pid, "comm").trim().to_owned()));
         match named.into_iter().find(|(_, name)| is_server(name)) {
             // Its sites are not gone, and its port is no new one.
-            None if memory.ask(|it| it.has_named_site(&one.key()))
+            None if memory.ask(|it| it.has_named_site(&one.id()))
                 && (is_starting(one) || one.has_ended(proc)) => {}
             None => others.push((one, ports)),
             Some((pid, _)) if matches!(&ports, Ports::Published(all) if all.is_empty()) => {
@@ -60,10 +61,8 @@ pub(super) fn add(found: &mut Sites, all: &Containers, proc: &Path, memory: &Ser
     for (one, ports) in others {
         add_application(found, one, &ports, memory);
     }
-    for key in all.iter().filter(|it| is_backend(found, it.name())).map(|it| it.key()) {
-        if memory.get(&key).expected.should_run {
-            memory.expect(&key, |it| it.origin.has_visitors = true);
-        }
+    for one in all.iter().filter(|it| is_backend(found, it.name())) {
+        memory.live(&one.id(), Life::BehindSite);
     }
     unreached.retain(|name| !is_backend(found, name));
     found.problems.extend(
@@ -125,7 +124,7 @@ fn add_server(
     }
     found.container_pids.push(pid);
     found.add(
-        (own.name(), Some(ServerContainer { key: own.key(), loaded, routing })),
+        (own.name(), Some(ServerContainer { id: own.id(), loaded, routing })),
         written,
         &files,
         ports,
@@ -169,10 +168,10 @@ fn add_application(found: &mut Sites, own: &Entry, ports: &Ports, memory: &Servi
     };
     let numbers =
         BTreeSet::from_iter(published.iter().filter(|it| !is_proxied(it.1.port())).map(|it| it.0));
-    if numbers.is_empty() || memory.get(&own.key()).is_database {
+    if numbers.is_empty() || memory.get(&own.id()).is_database {
         return;
     }
-    let has_log = numbers.len() == 1 && memory.ask(|it| it.has_requests(&own.key()));
+    let has_log = numbers.len() == 1 && memory.ask(|it| it.has_requests(&own.id()));
     let (mut files, mut written) = (Files::default(), Vec::new());
     for number in numbers {
         let asked = asked_by(own.details.health_test(), number);
@@ -191,7 +190,7 @@ fn add_application(found: &mut Sites, own: &Entry, ports: &Ports, memory: &Servi
         }
     }
     let container =
-        ServerContainer { key: own.key(), loaded: own.started(), routing: Routing::Other };
+        ServerContainer { id: own.id(), loaded: own.started(), routing: Routing::Other };
     found.add((own.name(), Some(container)), written, &files, ports);
 }
 

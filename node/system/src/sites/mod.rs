@@ -36,6 +36,7 @@ use crate::{
 pub use containers::is_starting;
 use files::{Files, Port, Root, WrittenSite};
 use parking_lot::Mutex;
+use protocol_watch::{ServiceId, life::Life};
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::SocketAddr,
@@ -114,7 +115,7 @@ pub struct Site {
 /// The container of a server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ServerContainer {
-    key: String,
+    id: ServiceId,
     /// Its latest start, or that of a container whose labels it follows.
     pub loaded: Duration,
     pub routing: Routing,
@@ -131,9 +132,8 @@ pub enum Routing {
 }
 
 impl Site {
-    /// Names its server in the history of the services.
-    pub fn server_key(&self) -> &String {
-        self.container.as_ref().map_or(&self.unit, |it| &it.key)
+    pub fn server_id(&self) -> ServiceId {
+        self.container.as_ref().map_or_else(|| self.unit.as_str().into(), |it| it.id.clone())
     }
 
     pub fn backend_containers(&self) -> impl Iterator<Item = &String> {
@@ -288,7 +288,7 @@ impl Sites {
             (earlier.0.lock(), BTreeSet::from_iter(self.sites.iter().map(|it| &it.url)));
         let record = |url: &str, is_gone| {
             if facts.services().ask(|it| it.has_answered(url)) {
-                facts.services().record_site(url, is_gone);
+                facts.services().live(&ServiceId::site(url), Life::SiteListed { is_gone });
             }
         };
         let gone =

@@ -14,7 +14,7 @@ pub fn route_of(site: &Site) -> SiteRoute {
     SiteRoute {
         url: site.url.clone(),
         server: site.unit.clone(),
-        server_key: site.server_key().clone(),
+        server_id: site.server_id(),
         server_kind: site.container.as_ref().map_or(ServerKind::Unit, |it| ServerKind::Container {
             keeps_addresses: matches!(it.routing, Routing::AtLoad(_)),
         }),

@@ -3,11 +3,27 @@
 //! A value that is not valid reads as missing. It has been reported, so the document is rejected in
 //! any case, and the code that reads it can leave with `?`.
 
-use protocol_types::{feature::Feature, format::Format, id::{Labels, Name, parse_label}, time::parse_span};
-use super::{selector::condition, table::{check_table, decimal_text, hundredths, is_valid, number}};
-use crate::{Pattern, Selector, command::Command, problem::{Report, quoted}, schema::{Key, Table}};
+use super::{
+    selector::condition,
+    table::{check_table, decimal_text, hundredths, is_valid, number},
+};
+use crate::{
+    Pattern, Selector,
+    command::Command,
+    problem::{Report, quoted},
+    schema::{Key, Table},
+};
+use protocol_types::{
+    feature::Feature,
+    format::Format,
+    id::{Labels, Name, parse_label},
+    time::parse_span,
+};
 use std::{collections::BTreeMap, time::Duration};
-use toml::{Spanned, de::{DeTable, DeValue}};
+use toml::{
+    Spanned,
+    de::{DeTable, DeValue},
+};
 
 /// A table and the byte of the text where it begins.
 #[derive(Debug, Clone, Copy)]

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     Action, Approve, By, Effect, HttpCall, OnUnknown, Retry, Step,
-    repair::{Repair, RepairCommand},
+    repair::RepairCommand,
     schema::{DURATION, DURATION_OR_ZERO, Form, Value, table, words},
     spec::{
         connection::{CERTIFICATES, ClientSpec, PROXY},
@@ -163,7 +163,7 @@ fn step(reader: &mut Reader<'_, '_>) -> Option<Step> {
     let client = ClientSpec::below(reader, "http");
     let action = action(reader);
     let repair = action.as_ref().and_then(Action::command).and_then(RepairCommand::of);
-    if matches!(repair.and_then(RepairCommand::repair), Some(Repair::Revive | Repair::Heal)) {
+    if repair.and_then(RepairCommand::repair).is_some_and(|it| it.heals) {
         reader.needs_format(Feature::Healing.since().0, "run");
     }
     let by = worker(reader, action.as_ref());

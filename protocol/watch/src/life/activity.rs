@@ -1,6 +1,7 @@
 //! Tells why a running server doesn't answer. Only positive proof makes it "frozen".
 
 use super::state::ServiceState;
+use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 /// Timers of an idle server use less than this part of a core.
@@ -13,7 +14,7 @@ const WARMS_UP_FOR: Duration = Duration::from_secs(30);
 const STARTS_WITHIN: Duration = Duration::from_secs(600);
 
 /// The socket that the check connects to.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Listener {
     /// The check uses none, or the kernel doesn't show its queue.
     #[default]
@@ -28,7 +29,7 @@ pub enum Listener {
 }
 
 /// The activity of a server's processes during one more run of its check.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Activity {
     pub has_answered: bool,
     /// Nothing shows that it has served since its start.

@@ -17,6 +17,8 @@ pub struct Expectations {
     pub was_up: bool,
     /// The latest run of this job has failed. A boot makes systemd forget that.
     pub has_failed_job: bool,
+    /// It is a unit of a package, and serves no clients of its own over the network.
+    pub is_system: bool,
     /// The crashes after which its manager has restarted it.
     pub crashes: Recurrence,
     /// The file that its unit starts. If that is gone, the service was uninstalled.
@@ -57,11 +59,11 @@ pub struct ContainerOrigin {
 
 impl Expectations {
     /// A probe that has never passed here may not fit this service.
-    pub fn has_passed(&self, probe: &str) -> bool {
+    pub(crate) fn has_passed(&self, probe: &str) -> bool {
         self.probes.contains(probe)
     }
 
-    pub fn record_pass(&mut self, probe: &str) {
+    pub(crate) fn record_pass(&mut self, probe: &str) {
         if !self.has_passed(probe) && self.probes.len() >= PROBES_MAX {
             self.probes.clear();
         }
@@ -70,7 +72,7 @@ impl Expectations {
 
     /// Closing an incident says that its cause is intended, so all is learned anew. Returns whether
     /// this is news.
-    pub fn accept(&mut self, closed: u64) -> bool {
+    pub(crate) fn accept(&mut self, closed: u64) -> bool {
         let is_new = closed > self.accepted;
         if is_new {
             *self = Self { accepted: closed, ..Self::default() };
@@ -79,7 +81,7 @@ impl Expectations {
     }
 
     /// After the service was uninstalled.
-    pub fn forget(&mut self) {
+    pub(crate) fn forget(&mut self) {
         *self = Self { accepted: self.accepted, ..Self::default() };
     }
 }

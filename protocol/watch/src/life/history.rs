@@ -1,6 +1,7 @@
 //! The history of one service on its host. All times are measured from the boot.
 
 use super::expectations::Expectations;
+use protocol_types::codec;
 use serde::{Deserialize, Serialize};
 use std::{fmt, time::Duration};
 
@@ -58,9 +59,6 @@ pub struct ServiceHistory {
     /// Whether a package manager was at work when the latest run was stopped. `None` until that stop is seen.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub was_stopped_in_update: Option<bool>,
-    /// The crashes that [`Self::record`] has found. Its caller gives them their date.
-    #[serde(skip)]
-    pub new_crashes: u32,
     /// When the latest run has crashed, if the engine has then removed the container.
     pub vanished: Option<Duration>,
     /// When the end of the latest run was first seen. pm2 doesn't keep that time.
@@ -79,7 +77,6 @@ pub struct ServiceHistory {
     /// When anyone else has started it after those.
     intervention: Option<Duration>,
     /// When it was last seen serving.
-    #[serde(skip)]
     pub served_at: Option<Duration>,
     #[serde(skip)]
     seen: Duration,
@@ -130,12 +127,21 @@ impl fmt::Display for CrashLoop {
     }
 }
 
-/// For a service that runs. Starts that have failed during the boot may only have come before its backend.
-pub fn forget_restarts_of_boot(history: &mut ServiceHistory, booted: Duration) {
-    history.restarts.retain(|at| *at > booted);
-}
-
 impl ServiceHistory {
+    /// A change of this is stored at once. Each client moves the time of the last one.
+    pub(crate) fn essence(&mut self) -> Vec<u8> {
+        let has_served = self.run.as_ref().is_some_and(|it| self.has_served_since(it.started));
+        let served_at = self.served_at.take();
+        let bytes = codec::encode(&(&self, has_served));
+        self.served_at = served_at;
+        bytes
+    }
+
+    /// For a service that runs. Starts that have failed during the boot may only have come before its backend.
+    pub(super) fn forget_restarts_of_boot(&mut self, booted: Duration) {
+        self.restarts.retain(|at| *at > booted);
+    }
+
     pub const fn run(&self) -> Option<&ServiceRun> {
         self.run.as_ref()
     }
@@ -171,12 +177,13 @@ impl ServiceHistory {
         last.map_or(0, |last| run.restarts.checked_sub(last.restarts).unwrap_or(run.restarts))
     }
 
-    /// `clean_exits` says how many of [`Self::restarts_until`] followed the exit code 0.
-    pub fn record(&mut self, run: ServiceRun, clean_exits: u32, now: Duration) {
+    /// `clean_exits` says how many of [`Self::restarts_until`] followed the exit code 0. Returns the number of new crashes.
+    pub(crate) fn record(&mut self, run: ServiceRun, clean_exits: u32, now: Duration) -> u32 {
         let (count, seen) = (self.restarts_until(&run), std::mem::replace(&mut self.seen, now));
         if !self.is_new(&run) {
-            return;
+            return 0;
         }
+        let mut crashes = 0;
         let last = self.run.as_ref().map_or(Duration::ZERO, |last| last.started);
         if count == 0 {
             self.intervention = Some(run.started);
@@ -184,7 +191,7 @@ impl ServiceHistory {
             let are_useful = (run.started - last) / count >= USEFUL_RUN;
             let failures = count.saturating_sub(if are_useful { clean_exits } else { 0 });
             // Starts that fail at once are a loop, or the wait for a backend.
-            self.new_crashes = if are_useful { failures.min(RESTARTS_KEPT) } else { 0 };
+            crashes = if are_useful { failures.min(RESTARTS_KEPT) } else { 0 };
             // Only the time of the latest restart is known, so the others are spread evenly.
             let gap = run.started.saturating_sub(seen.max(last)) / failures.max(1);
             let goes_on = self.crash_loop(run.started - gap * failures.saturating_sub(1)).is_some();
@@ -207,6 +214,7 @@ impl ServiceHistory {
             self.replicas_due = self.replicas_due.min(now + LOOK_FOR_REPLICAS);
         }
         (self.run, self.space, self.ending) = (Some(run), DataSpace::NoCause, None);
+        crashes
     }
 
     /// The news that it has ended by itself doesn't replace what was learned later.
@@ -262,7 +270,7 @@ impl ServiceHistory {
     }
 
     /// `has_replicas` is `None` if the service runs no database.
-    pub fn record_replicas(&mut self, has_replicas: Option<bool>, now: Duration) {
+    pub(crate) fn record_replicas(&mut self, has_replicas: Option<bool>, now: Duration) {
         self.is_database |= has_replicas.is_some();
         if has_replicas == Some(true) {
             (self.replicas, self.replicas_due) = (Some(now), now + CONFIRM_REPLICAS);
@@ -279,7 +287,7 @@ impl ServiceHistory {
     }
 
     /// The part that is still true after a reboot.
-    pub fn after_reboot(&self) -> Self {
+    pub(crate) fn after_reboot(&self) -> Self {
         Self {
             was_enabled: self.was_enabled,
             expected: self.expected.clone(),

@@ -70,16 +70,16 @@ pub fn only_started_by(words: &[&str]) -> Option<ServiceName> {
 
 /// The facts about a service that has run in this boot, and whose check fails.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Absence<'a> {
+pub(crate) struct Absence<'a> {
     /// According to the manager that has run it. `None` if that doesn't follow its processes.
-    pub managed: Option<(&'a Phase, ServiceState)>,
+    pub(crate) managed: Option<(&'a Phase, ServiceState)>,
     /// The check names a pid file, and that is gone.
-    pub lacks_pid_file: bool,
+    pub(crate) lacks_pid_file: bool,
 }
 
 impl Absence<'_> {
     /// The state of a service that no step may start.
-    pub fn stop(self) -> Option<ServiceState> {
+    pub(crate) fn stop(self) -> Option<ServiceState> {
         use ServiceState::{Disabled, Masked, Paused, Stopped};
         match self.managed {
             Some((Phase::Ended(_), state @ (Stopped | Disabled | Masked))) => Some(state),

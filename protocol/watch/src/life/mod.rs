@@ -3,7 +3,7 @@
 //! One sample can't tell a restore from a crash, or a crash loop from health. So a host remembers what
 //! it has seen, and these functions judge the facts together with that history.
 //!
-//! - `history` remembers the runs of a service, and finds crash loops.
+//! - `events` has what the managers report. `history` remembers the runs of a service, and finds crash loops.
 //! - `activity` tells a frozen server from a busy one, and `wakeups` finds a daemon without a port that hangs.
 //! - `state` turns the facts into a state.
 //! - `status` combines that state with the result of a probe.
@@ -13,6 +13,7 @@
 
 mod activity;
 mod backlog;
+mod events;
 pub mod expectations;
 pub mod history;
 mod landing;
@@ -31,14 +32,16 @@ mod wakeups;
 pub use activity::{Activity, Listener};
 pub use backlog::Backlog;
 pub(crate) use backlog::STUCK_MIN;
+pub use events::{ContainerRun, Life, ProgramRun, UnitDown, UnitRole, UnitRun};
 pub use expectations::Expectations;
 pub use history::{CrashLoop, DataSpace, Ending, ServiceHistory, ServiceRun};
 pub use landing::Landing;
-pub use launch::{Absence, IMPORTED_SCRIPT, Launch, only_started_by};
+pub(crate) use launch::Absence;
+pub use launch::{IMPORTED_SCRIPT, Launch, only_started_by};
 pub use rejection::Rejection;
 pub use roles::{KnownRoles, Origin, RoleFault, RoleMember};
 pub use site::{PageFlaw, SiteAnswer, SiteFinding, SiteHistory};
-pub use state::{End, Exit, Phase, Purpose, ServiceFacts, ServiceState};
-pub use status::{ANSWERS_WITHIN, Sample};
+pub use state::{End, Exit, OtherManager, Phase, Purpose, ServiceFacts, ServiceState};
+pub(crate) use status::{ANSWERS_WITHIN, Sample};
 pub use titles::Titles;
 pub use wakeups::Wakeups;

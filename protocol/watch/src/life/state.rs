@@ -4,6 +4,7 @@ use super::{
     activity::Activity,
     history::{CrashLoop, ServiceHistory},
 };
+use serde::{Deserialize, Serialize};
 use std::{fmt, time::Duration};
 
 /// An error so soon after a start is a failure of that start.
@@ -28,7 +29,7 @@ const SHORT_RUN: Duration = Duration::from_secs(60);
 /// A failed dependency has this time to return, before the services that fell with it are reported too.
 const DEPENDENCY_RETURNS_WITHIN: Duration = Duration::from_secs(90);
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServiceFacts {
     pub phase: Phase,
     pub purpose: Purpose,
@@ -38,7 +39,7 @@ pub struct ServiceFacts {
     pub is_named: bool,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Phase {
     /// With its activity, if its check fails.
     Running(Option<Activity>),
@@ -50,7 +51,7 @@ pub enum Phase {
     Retrying,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct End {
     /// Whether someone has asked the manager for it. `None` if the manager has forgotten.
     pub was_requested: Option<bool>,
@@ -62,7 +63,7 @@ pub struct End {
     pub age: Duration,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Exit {
     Clean,
     Error,
@@ -113,7 +114,7 @@ impl Exit {
     }
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Purpose {
     Permanent,
     /// Nothing tells it from a job.
@@ -121,10 +122,10 @@ pub enum Purpose {
     Job,
     /// Its own settings rule out a start after this end.
     NoRestart,
-    ManagedBy(&'static str),
+    ManagedBy(OtherManager),
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ServiceState {
     Serving,
     Starting,
@@ -145,12 +146,38 @@ pub enum ServiceState {
     ListensElsewhere,
     FailedJob,
     NoRestart,
-    ManagedBy(&'static str),
+    ManagedBy(OtherManager),
     /// It would be frozen if it had served since its start.
     NeverServed,
     Blocked,
     /// It has fallen with a service that is still down.
     LacksDependency,
+}
+
+/// It decides where a service runs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum OtherManager {
+    Patroni,
+    PgAutoFailover,
+    Pacemaker,
+    Swarm,
+    Kubernetes,
+    Nomad,
+    Ecs,
+    Systemd,
+}
+
+impl fmt::Display for OtherManager {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::PgAutoFailover => f.write_str("pg_auto_failover"),
+            Self::Ecs => f.write_str("ECS"),
+            Self::Systemd => f.write_str("systemd"),
+            Self::Patroni | Self::Pacemaker | Self::Swarm | Self::Kubernetes | Self::Nomad => {
+                write!(f, "{self:?}")
+            }
+        }
+    }
 }
 
 impl ServiceFacts {

@@ -5,22 +5,22 @@ use protocol_types::{service_status::ServiceStatus, verdict::Verdict};
 use std::time::Duration;
 
 /// A service that runs, but doesn't answer yet, counts as starting for this long.
-pub const ANSWERS_WITHIN: Duration = Duration::from_secs(60);
+pub(crate) const ANSWERS_WITHIN: Duration = Duration::from_secs(60);
 
 /// What a check with `service` has found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Sample {
-    pub result: Verdict,
-    pub state: ServiceState,
+pub(crate) struct Sample {
+    pub(crate) result: Verdict,
+    pub(crate) state: ServiceState,
     /// Whether its stop is worth a warning.
-    pub should_run: bool,
+    pub(crate) should_run: bool,
     /// The time since its start, if it runs.
-    pub uptime: Option<Duration>,
+    pub(crate) uptime: Option<Duration>,
 }
 
 impl Sample {
     /// A service that may be absent has no status while it is.
-    pub fn judge(self) -> (Verdict, Option<ServiceStatus>) {
+    pub(crate) fn judge(self) -> (Verdict, Option<ServiceStatus>) {
         use ServiceState as State;
         let status = match self.state {
             // A disabled service may have crashed, and a job may wait for its timer.

@@ -80,7 +80,10 @@ fn jobs_and_retired_services_have_not_crashed() {
     for (facts, state) in [
         (ServiceFacts { purpose: Purpose::Job, ..crashed() }, FailedJob),
         (ServiceFacts { purpose: Purpose::NoRestart, ..crashed() }, NoRestart),
-        (ServiceFacts { purpose: Purpose::ManagedBy("Swarm"), ..crashed() }, ManagedBy("Swarm")),
+        (
+            ServiceFacts { purpose: Purpose::ManagedBy(OtherManager::Swarm), ..crashed() },
+            ManagedBy(OtherManager::Swarm),
+        ),
         (ServiceFacts { is_masked: true, ..crashed() }, Masked),
         (ServiceFacts { is_disabled: true, is_named: false, ..crashed() }, Disabled),
         (ServiceFacts { is_disabled: true, ..crashed() }, Crashed),
@@ -193,10 +196,8 @@ fn rare_crashes_deploys_and_finished_batches_are_no_loop() {
 fn starts_that_fail_at_once_are_not_counted_as_crashes() {
     let mut history = seen();
     history.record(run(0, 0), 0, s(0));
-    history.record(run(8, 4), 0, s(8));
-    assert_eq!(history.new_crashes, 0);
-    history.record(run(4_000, 5), 0, s(4_000));
-    assert_eq!(history.new_crashes, 1);
+    assert_eq!(history.record(run(8, 4), 0, s(8)), 0);
+    assert_eq!(history.record(run(4_000, 5), 0, s(4_000)), 1);
 }
 
 #[test]
@@ -205,7 +206,7 @@ fn loop_that_ends_with_the_boot_is_forgotten_but_one_that_goes_on_is_not() {
     for (at, restarts) in [0, 5, 10, 15, 20, 25, 30].into_iter().zip(0..) {
         history.record(run(at, restarts), 0, s(at));
         if at >= 20 {
-            history::forget_restarts_of_boot(&mut history, s(18));
+            history.forget_restarts_of_boot(s(18));
             assert_eq!(history.crash_loop(s(at)).is_some(), at == 30, "{at}");
         }
     }

@@ -3,7 +3,7 @@
 use crate::{
     deviation::{Deviation, Deviations},
     good_state::GoodState,
-    life::{Backlog, Wakeups},
+    life::{Backlog, ServiceHistory, Wakeups},
     logged::Shape,
     requests::Tally,
     results::Results,
@@ -32,7 +32,13 @@ pub(crate) const TRIAL_MAX: Duration = Duration::from_secs(300);
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Service {
+    /// Its runs and crashes, and whether people would miss it.
+    pub(crate) life: ServiceHistory,
+    /// Its files and their loads, its ports, and what it uses.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) files: Option<protocol_changes::Service>,
     pub(crate) good: GoodState,
+    /// How it differs from that state. A confirmed one is an outage.
     pub(crate) deviations: Deviations,
     pub(crate) trial: Option<Trial>,
     pub(crate) seen_at: Timestamp,

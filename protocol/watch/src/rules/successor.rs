@@ -4,6 +4,7 @@
 
 use super::state::{Around, Service};
 use crate::{
+    ServiceId,
     deviation::Signal,
     health::{Effect, Health},
 };
@@ -24,14 +25,14 @@ pub(crate) struct Successor<'a> {
 pub(crate) fn find<'a>(
     removed: &str,
     others: &'a [String],
-    all: &BTreeMap<String, Service>,
+    all: &BTreeMap<ServiceId, Service>,
     now: Duration,
 ) -> Option<Successor<'a>> {
     let has_name = |url: &&String| url.split(':').nth(1) == removed.split(':').nth(1);
     let is_name_kept = others.iter().any(|it| has_name(&it));
     let mut found = Vec::new();
     for url in others.iter().filter(|it| has_name(it) || !is_name_kept) {
-        let known = all.get(url);
+        let known = all.get(&ServiceId::site(url));
         if known.is_some_and(|it| it.good.site.normal.is_some()) {
             return None;
         }

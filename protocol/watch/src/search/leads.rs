@@ -29,8 +29,7 @@ pub struct Leads {
 }
 
 impl Search<'_> {
-    /// `is_program` says whether a manager other than systemd or an engine runs a service.
-    pub fn leads(&self, involved: &[ServiceNow], is_program: impl Fn(&str) -> bool) -> Leads {
+    pub fn leads(&self, involved: &[ServiceNow]) -> Leads {
         let lines = || involved.iter().flat_map(|one| &one.lines);
         let quotes = || involved.iter().rev().filter_map(|one| one.quote.as_deref());
         let is_killed =
@@ -42,7 +41,7 @@ impl Search<'_> {
             let in_use = Vec::from_iter(one.lines.iter().filter(|line| line.contains("in use")));
             // A program that loops holds its own port now and then, within the unit of its manager.
             let may_lack_port =
-                (one.down_since.is_some() && !is_program(&one.name)) || !in_use.is_empty();
+                (one.down_since.is_some() && !crate::is_program(&one.name)) || !in_use.is_empty();
             let ports = in_use.iter().flat_map(|line| ports_in(line)).chain(service.ports.clone());
             may_lack_port.then(|| (one.name.clone(), ports.collect()))
         });

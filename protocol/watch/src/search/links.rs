@@ -62,7 +62,7 @@ mod tests {
         let site = SiteRoute {
             url: "http://shop/".to_owned(),
             server: "nginx".to_owned(),
-            server_key: "nginx".to_owned(),
+            server_id: "nginx".into(),
             server_kind: ServerKind::Unit,
             backends: vec![Backend::Tcp { host: "127.0.0.1".to_owned(), port: 8000 }],
         };

@@ -7,9 +7,10 @@ use super::{
 use crate::{healing::Suspect, reason_to_ask::ReasonToAsk};
 use protocol_changes::ServiceNow;
 use protocol_types::report::Server;
+use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, net::IpAddr};
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TargetKind {
     Unit,
     Program,
@@ -19,7 +20,7 @@ pub enum TargetKind {
     StaleProxyInContainer,
 }
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct RestartFindings {
     pub kind: TargetKind,
     /// Without the facts about its run.
@@ -61,8 +62,6 @@ pub trait Lookups {
     fn is_own_address(&self, address: IpAddr) -> bool;
     /// Whether this container runs with other addresses. `None` if it is gone.
     fn runs_elsewhere(&self, container: &str, address: &str) -> Option<bool>;
-    /// Whether a manager other than systemd or an engine runs this service.
-    fn is_program(&self, service: &str) -> bool;
 }
 
 /// Whether the server asks an address that the name of its backend no longer means.
@@ -130,7 +129,7 @@ impl<'a> Search<'a> {
                     ServerKind::Unit => TargetKind::StaleProxy,
                     ServerKind::Container { .. } => TargetKind::StaleProxyInContainer,
                 };
-                let suspect = Suspect { name: site.server.clone(), ..Suspect::default() };
+                let suspect = Suspect { id: site.server_id.clone(), ..Suspect::default() };
                 return Some(RestartFindings {
                     kind,
                     suspect,
@@ -165,14 +164,14 @@ impl<'a> Search<'a> {
             all.all(|it| own.contains(&it))
         };
         let suspect = Suspect {
-            name: name.clone(),
+            id: name.as_str().into(),
             sites: own.iter().map(|it| it.url.clone()).collect(),
-            proxy: own.first().map(|it| it.server_key.clone()),
+            proxy: own.first().map(|it| it.server_id.clone()),
             is_only_backend: own.first().is_some_and(|it| is_only_backend(&it.server)),
             keeps_data: service.keeps_data,
             ..Suspect::default()
         };
-        let kind = match (service.is_container, host.is_program(name)) {
+        let kind = match (service.is_container, crate::is_program(name)) {
             (true, _) => TargetKind::Container,
             (false, true) => TargetKind::Program,
             (false, false) => TargetKind::Unit,

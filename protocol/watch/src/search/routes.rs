@@ -1,5 +1,6 @@
 //! Where the server of a site passes its requests on to.
 
+use crate::ServiceId;
 use protocol_changes::Service;
 use std::path::PathBuf;
 
@@ -8,7 +9,7 @@ pub struct SiteRoute {
     pub url: String,
     /// The unit or the container of its server, and the key of that in the watcher.
     pub server: String,
-    pub server_key: String,
+    pub server_id: ServiceId,
     pub server_kind: ServerKind,
     pub backends: Vec<Backend>,
 }

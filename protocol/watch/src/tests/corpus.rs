@@ -1,8 +1,9 @@
 //! Replays the inputs that real agents have recorded. `tests/faults.md` says how they get into `tests/corpus/watch`.
 
-use crate::{requests::digest, *};
+use crate::{looks::Look, requests::digest, *};
 use protocol_types::{
     id::Name,
+    service_status::ServiceStatus,
     time::{Now, Timestamp},
     verdict::Verdict,
 };
@@ -15,7 +16,10 @@ use std::{
     time::Duration,
 };
 
+/// The summary of a finding that was an output of the watcher.
+const PASSED_ON: &str = "=";
 const ROUNDS_MIN: usize = 300;
+const KILLS_PER_STORY: usize = 20;
 const RESTARTS_PER_HOST: usize = 3;
 
 #[derive(Deserialize)]
@@ -33,6 +37,15 @@ struct Recording {
     stored: serde_json::Value,
     /// Each with the milliseconds of both clocks.
     inputs: Vec<(u64, u64, Input)>,
+    /// What its steps were told to do. Only a story that has ended right has them.
+    #[serde(default)]
+    acts: Vec<(ServiceId, Act)>,
+}
+
+#[derive(Default)]
+struct Story<'a> {
+    outcomes: Vec<Outcome<'a>>,
+    acts: Vec<(ServiceId, Act)>,
 }
 
 /// A regular run of a check, as the watcher has left it.
@@ -61,79 +74,100 @@ static ROUNDS: LazyLock<Vec<Round>> = LazyLock::new(|| {
     all
 });
 
+/// The findings that the host only passes on come from today's rules.
+#[allow(clippy::wildcard_enum_match_arm, reason = "no other input has one")]
+fn pass_on(input: &mut Input, latest: &mut BTreeMap<Name, Finding>) -> bool {
+    let (check, finding, kind) = match input {
+        Input::Checked { check, result } => (check, &mut result.finding, Some(result.kind)),
+        Input::Looked { check, look, .. } => {
+            let (Look::UnitServes { probed, .. }
+            | Look::Unit { probed, .. }
+            | Look::Container { probed, .. }
+            | Look::NoContainer { probed, .. }) = &mut **look
+            else {
+                return false;
+            };
+            (check, probed, None)
+        }
+        _ => return false,
+    };
+    // The older recordings have only the samples of a program, and no look at its manager.
+    let is_of_sample = |it: &Finding| {
+        (kind, finding.summary.as_str()) == (Some(CheckKind::Program), "")
+            && (it.verdict == Verdict::Fail
+                || finding.details.status == Some(ServiceStatus::AnswersWrongly))
+    };
+    let own = latest.remove(check).filter(|it| finding.summary == PASSED_ON || is_of_sample(it));
+    own.map(|it| *finding = it).is_some()
+}
+
 impl Recording {
     /// The agent is killed after the outcome with this number. The next one has what it has asked to store.
-    fn replay(&self, killed_after: Option<usize>) -> Vec<Outcome<'_>> {
+    fn replay(&self, killed_after: Option<usize>) -> Story<'_> {
         let (mut watch, mut stored) =
             (Watch::deserialize(&self.stored).unwrap(), self.stored.to_string());
-        let (mut outcomes, mut sampled) = (Vec::new(), BTreeMap::<&Name, Health>::new());
-        for (at, mono, input) in &self.inputs {
+        let (mut story, mut latest) = (Story::default(), BTreeMap::new());
+        for (at, mono, recorded) in &self.inputs {
             let now = Now { wall: Timestamp::from_millis(*at), mono: Duration::from_millis(*mono) };
-            if let Input::Started { .. } = input {
+            if let Input::Started { .. } = recorded {
                 watch = serde_json::from_str(&serde_json::to_string(&watch).unwrap()).unwrap();
             }
-            let count = outcomes.len();
-            if let Input::Checked { check, result } = input {
-                // The recorded results of these checks come from the rules of that time.
-                let health =
-                    sampled.remove(check).filter(|it| match result.kind {
-                        CheckKind::Work | CheckKind::Site => true,
-                        CheckKind::Program => it.effect().is_some()
-                            || result.status
-                                == Some(
-                                    protocol_types::service_status::ServiceStatus::AnswersWrongly,
-                                ),
-                        CheckKind::Written
-                        | CheckKind::State
-                        | CheckKind::Probe
-                        | CheckKind::Listener => false,
-                    });
-                let result = health.as_ref().map_or_else(
-                    || result.clone(),
-                    |it| CheckResult {
-                        verdict: it.verdict(),
-                        status: it.status(),
-                        is_starting: it.waits(),
-                        is_confirming: matches!(it, Health::Confirming(_)),
-                        is_absent: matches!(it, Health::Absent(_)),
-                        ..result.clone()
-                    },
-                );
-                let (verdict, has_incident) = (result.verdict, result.incident.is_some());
-                let held = watch.handle(now, &Input::Checked { check: check.clone(), result });
-                let (verdict, times) =
-                    (held.map_or(verdict, |it| it.verdict()), watch.times(check, now.wall));
-                outcomes.push(Outcome {
-                    at: *at,
-                    check,
-                    verdict,
-                    is_from_sample: health.is_some(),
-                    has_incident,
-                    times,
-                });
-            } else if let (Some(health), Input::Sampled { check, .. }) =
-                (watch.handle(now, input), input)
-            {
-                sampled.insert(check, health);
+            let (count, mut input) = (story.outcomes.len(), recorded.clone());
+            let is_passed_on = pass_on(&mut input, &mut latest);
+            let given = if let Input::Checked { result, .. } = &input {
+                Some(result.finding.verdict)
+            } else {
+                None
+            };
+            for output in watch.handle(now, input) {
+                match (output, recorded) {
+                    (Output::Store, _) if Some(count) <= killed_after => {
+                        stored = serde_json::to_string(&watch).unwrap();
+                    }
+                    (
+                        Output::Finding(it),
+                        Input::Sampled { check, .. } | Input::Looked { check, .. },
+                    ) => {
+                        latest.insert(check.clone(), *it);
+                    }
+                    (Output::Act(act), Input::Wished { id, .. }) => {
+                        story.acts.push((id.clone(), act))
+                    }
+                    _ => {}
+                }
             }
-            if Some(count) <= killed_after && watch.take_unsaved(now.mono) {
-                stored = serde_json::to_string(&watch).unwrap();
-            }
-            if Some(count) == killed_after && outcomes.len() > count {
+            let (Input::Checked { check, result }, Some(given)) = (recorded, given) else {
+                continue;
+            };
+            let held = watch.checks.0[check].latest.sampled.as_ref();
+            story.outcomes.push(Outcome {
+                at: *at,
+                check,
+                verdict: held.map_or(given, |it| it.1.verdict),
+                is_from_sample: is_passed_on
+                    && matches!(
+                        result.kind,
+                        CheckKind::Work | CheckKind::Site | CheckKind::Program
+                    ),
+                has_incident: result.mesh.failure_opened_at.is_some(),
+                times: watch.times(check, now.wall),
+            });
+            if Some(count) == killed_after {
                 watch = serde_json::from_str(&stored).unwrap();
-                watch.handle(now, &Input::Started { has_booted: false });
+                watch.handle(now, Input::Started { has_booted: false });
             }
         }
-        outcomes
+        story
     }
 }
 
 impl Round {
     fn mistake(&self) -> Option<&'static str> {
         let hosts = self.hosts.iter().enumerate();
-        let mut all = Vec::from_iter(
-            hosts.flat_map(|(host, it)| it.replay(None).into_iter().map(move |it| (host, it))),
-        );
+        let mut all =
+            Vec::from_iter(hosts.flat_map(|(host, it)| {
+                it.replay(None).outcomes.into_iter().map(move |it| (host, it))
+            }));
         all.sort_by_key(|(_, it)| it.at);
         let (mut failing, mut is_noticed) = (BTreeSet::new(), false);
         for (host, one) in all {
@@ -180,7 +214,7 @@ fn restart_of_the_agent_ends_no_outage_and_keeps_its_times() {
         .filter(|it| !it.is_harmless)
         .flat_map(|it| it.hosts.iter().map(|host| (&it.name, host)))
     {
-        let plain = host.replay(None);
+        let plain = host.replay(None).outcomes;
         let fails = |it: &Outcome<'_>| it.verdict == Verdict::Fail;
         let Some((first, last)) = plain.iter().position(fails).zip(plain.iter().rposition(fails))
         else {
@@ -193,8 +227,11 @@ fn restart_of_the_agent_ends_no_outage_and_keeps_its_times() {
             let is_open = |it: &Outcome<'_>| {
                 fails(it) && it.times.is_some_and(|it| it.failed_at.millis() < plain[place].at)
             };
-            for (without, with) in
-                plain.iter().zip(host.replay(Some(place))).skip(place).filter(|(it, _)| is_open(it))
+            for (without, with) in plain
+                .iter()
+                .zip(host.replay(Some(place)).outcomes)
+                .skip(place)
+                .filter(|(it, _)| is_open(it))
             {
                 assert!(
                     with.verdict != Verdict::Pass && with.times == without.times,
@@ -205,4 +242,36 @@ fn restart_of_the_agent_ends_no_outage_and_keeps_its_times() {
         }
     }
     assert!(compared > ROUNDS_MIN, "only {compared} results were compared");
+}
+
+fn stories() -> impl Iterator<Item = (&'static str, &'static Recording)> {
+    let hosts = ROUNDS.iter().flat_map(|it| it.hosts.iter().map(|host| (it.name.as_str(), host)));
+    hosts.filter(|(_, host)| !host.acts.is_empty())
+}
+
+#[test]
+fn samples_lead_to_the_repairs_that_have_ended_each_story_right() {
+    for (name, host) in stories() {
+        assert_eq!(host.replay(None).acts, host.acts, "{name}");
+    }
+    let has =
+        |fits: fn(&Act) -> bool| stories().any(|(_, it)| it.acts.iter().any(|it| fits(&it.1)));
+    assert!(
+        has(|it| *it == Act::Repair(gate::Wish::Start)) && has(|it| matches!(it, Act::Decline(_)))
+    );
+}
+
+/// Each result that is no pass is a moment of the kill, and so is the one before it.
+#[test]
+fn restart_of_the_agent_changes_no_repair() {
+    for (name, host) in stories() {
+        let plain = host.replay(None).outcomes;
+        let eventful = plain
+            .windows(2)
+            .enumerate()
+            .filter(|(_, it)| it.iter().any(|it| it.verdict != Verdict::Pass));
+        for (place, _) in eventful.take(KILLS_PER_STORY) {
+            assert_eq!(host.replay(Some(place)).acts, host.acts, "{name}, after result {place}");
+        }
+    }
 }

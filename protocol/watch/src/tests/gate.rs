@@ -3,7 +3,7 @@
 use crate::{
     gate::*,
     life::{
-        End, Exit, Phase, Purpose, ServiceFacts, ServiceHistory,
+        End, Exit, OtherManager, Phase, Purpose, ServiceFacts, ServiceHistory,
         ServiceState::{self, *},
     },
     *,
@@ -212,7 +212,7 @@ fn approval_covers_neither_another_unit_nor_a_later_stop_or_recovery() {
     for state in [Stopped, Serving, Blocked] {
         assert_eq!(approved(Wish::Restart, state, None), state.to_string());
     }
-    for state in [Masked, ManagedBy("Swarm"), Starting, Serving] {
+    for state in [Masked, ManagedBy(OtherManager::Swarm), Starting, Serving] {
         assert_eq!(approved(Wish::Start, state, None), state.to_string());
     }
 }

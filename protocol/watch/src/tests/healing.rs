@@ -1,7 +1,7 @@
 //! A service that serves no one is told from its look-alikes, and an outage remembers its cure.
 
 use super::host::{Host, name};
-use crate::{life::SiteAnswer, *};
+use crate::{life::SiteAnswer, results::Cause, *};
 use protocol_types::{healing::Cure, service_status::ServiceStatus, verdict::Verdict};
 use std::time::Duration;
 
@@ -21,13 +21,13 @@ fn play(host: &mut Host, seconds: u64, lines: &str, answers: &[(&str, u16)]) {
             let sample = SiteSample { visit, loads: host.sample.loads, ..SiteSample::default() };
             let input = Input::Sampled {
                 check: name(&check),
-                key: (*url).to_owned(),
+                id: (*url).into(),
                 sample: Sample::Site(Box::new(sample)),
             };
             let status = host.tell(&input).unwrap().status().unwrap();
             host.check((&check, CheckKind::Site, "nginx"), status);
             let cause = Cause { backends: ["app".to_owned()].into(), ..Cause::default() };
-            host.tell(&Input::Explained { check: name(&check), cause });
+            host.explain(&check, cause);
         }
     }
 }
@@ -41,7 +41,7 @@ fn serving() -> Host {
 
 fn stall(host: &Host, sites: &[&str]) -> Result<Stall, ReasonToAsk> {
     let suspect = Suspect {
-        key: "app".to_owned(),
+        id: "app".into(),
         started: host.sample.run.started,
         has_served: true,
         sites: sites.iter().map(|it| (*it).to_owned()).collect(),
@@ -176,20 +176,11 @@ fn backend_that_was_seen_starting_has_not_failed() {
 #[test]
 fn backend_that_is_down_stays_open_to_a_start_when_its_own_check_fails() {
     let mut host = serving();
-    let result = CheckResult {
-        is_confirming: false,
-        has_no_port: false,
-        kind: CheckKind::State,
-        service: "app".to_owned(),
-        verdict: Verdict::Fail,
-        status: Some(ServiceStatus::Stopped),
-        is_starting: false,
-        is_absent: false,
-        lacks_container: false,
-        started: None,
-        incident: None,
-    };
-    host.tell(&Input::Checked { check: name("failed-units:app"), result });
+    host.check_with(
+        ("failed-units:app", CheckKind::State, "app"),
+        Verdict::Fail,
+        ServiceStatus::Stopped,
+    );
     assert!(host.watch.is_open_to_restart("app", host.now.mono));
     host.check(("failed-units:app", CheckKind::State, "app"), ServiceStatus::Looping);
     assert!(!host.watch.is_open_to_restart("app", host.now.mono));
@@ -201,7 +192,7 @@ fn set_timers(host: &mut Host, threads: &[i32]) {
 }
 
 fn usual_threads(host: &Host) -> Vec<i32> {
-    let usual = host.watch.usual_timers("app", "app", host.now.wall);
+    let usual = host.watch.usual_timers(&"app".into(), host.now.wall);
     (1..9).filter(|it| usual.contains(&Timer::of(*it, 0))).collect()
 }
 
@@ -300,9 +291,9 @@ fn errors_in_the_log_of_a_server_wait_for_the_verdict_on_its_site() {
     let mut awaits = |lines, status: Option<u16>| {
         host.log(lines);
         let visit = status.map(|it| Visit { answer: SiteAnswer::Status(it), ..Visit::default() });
-        let sample = SiteSample { visit, server: "app".to_owned(), ..SiteSample::default() };
+        let sample = SiteSample { visit, server: "app".into(), ..SiteSample::default() };
         let (check, sample) = (name("sites:http://shop"), Sample::Site(Box::new(sample)));
-        host.tell(&Input::Sampled { check, key: SHOP.to_owned(), sample });
+        host.tell(&Input::Sampled { check, id: SHOP.into(), sample });
         let status =
             if lines == "/=500" { ServiceStatus::AnswersWrongly } else { ServiceStatus::Serving };
         host.check(("work:app", CheckKind::Work, "app"), status);

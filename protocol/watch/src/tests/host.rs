@@ -1,13 +1,17 @@
 //! A host with the service `app`, which is sampled every ten seconds.
 
 use crate::{
-    life::{Landing, SiteAnswer},
+    life::{Landing, ServiceRun, SiteAnswer},
+    results::Cause,
     *,
 };
+use protocol_changes::Diagnosis;
 use protocol_types::{
     id::Name,
+    report::SharedCause,
     service_status::ServiceStatus,
     time::{Now, Timestamp},
+    verdict::Verdict,
 };
 use std::time::Duration;
 
@@ -20,6 +24,8 @@ pub(super) struct Host {
     pub(super) incident: Option<Timestamp>,
     /// The time that a request to a site takes.
     pub(super) latency: Duration,
+    /// Those of the latest input.
+    pub(super) outputs: Vec<Output>,
     stored: String,
 }
 
@@ -42,16 +48,38 @@ impl Host {
             has_no_port: false,
             incident: None,
             latency,
+            outputs: Vec::new(),
             stored,
         }
     }
 
+    /// Returns the health that a sample shows, or the one that replaces the result of a check.
     pub(super) fn tell(&mut self, input: &Input) -> Option<Health> {
-        let health = self.watch.handle(self.now, input);
-        if self.watch.take_unsaved(self.now.mono) {
+        self.outputs = self.watch.handle(self.now, input.clone());
+        if self.outputs.contains(&Output::Store) {
             self.stored = serde_json::to_string(&self.watch).unwrap();
         }
-        health
+        let (Input::Sampled { check, .. } | Input::Checked { check, .. }) = input else {
+            return None;
+        };
+        Some(self.watch.checks.0[check].latest.sampled.clone()?.0)
+    }
+
+    pub(super) fn explain(&mut self, check: &str, cause: Cause) {
+        let found = Box::new(Explanation {
+            involved: [String::new()].into_iter().chain(cause.backends).collect(),
+            shared_cause: cause.service.map(SharedCause::Service),
+            diagnosis: Diagnosis {
+                change: cause.change.unwrap_or_default(),
+                ..Diagnosis::default()
+            },
+            hidden_at: cause.hidden_at,
+            ..Explanation::default()
+        });
+        self.tell(&Input::Searched {
+            check: name(check),
+            outcome: Searched::Found { found, was_slow: false },
+        });
     }
 
     pub(super) fn pass(&mut self, seconds: u64) {
@@ -77,8 +105,7 @@ impl Host {
 
     pub(super) fn judge(&mut self, sample: Sample) -> Health {
         self.pass(10);
-        self.tell(&Input::Sampled { check: name("work:app"), key: "app".to_owned(), sample })
-            .unwrap()
+        self.tell(&Input::Sampled { check: name("work:app"), id: "app".into(), sample }).unwrap()
     }
 
     /// The lines are separated by `;`. One such as `/cart=500` is a request.
@@ -123,20 +150,29 @@ impl Host {
         (check, kind, service): (&str, CheckKind, &str),
         status: ServiceStatus,
     ) -> Option<Health> {
+        self.check_with((check, kind, service), status.verdict(), status)
+    }
+
+    pub(super) fn check_with(
+        &mut self,
+        (check, kind, service): (&str, CheckKind, &str),
+        verdict: Verdict,
+        status: ServiceStatus,
+    ) -> Option<Health> {
+        let started = self.sample.run.started;
+        let run = ServiceRun { id: format!("{started:?}"), started, restarts: 0 };
+        self.watch.change_history(&service.into(), self.now, |it| it.record(run, 0, started));
+        let mut finding = Finding::new(verdict, "").about(service, Some(status));
+        finding.details.is_starting = status == ServiceStatus::Starting;
+        let mesh = MeshFacts { failure_opened_at: self.incident, ..MeshFacts::default() };
         let result = CheckResult {
             kind,
-            service: service.to_owned(),
-            verdict: status.verdict(),
-            status: Some(status),
-            is_starting: status == ServiceStatus::Starting,
-            is_absent: false,
-            lacks_container: false,
-            is_confirming: false,
+            finding,
             has_no_port: self.has_no_port,
-            started: Some(self.sample.run.started),
-            incident: self.incident,
+            target: Target::Other,
+            mesh,
         };
-        self.tell(&Input::Checked { check: name(check), result })
+        self.tell(&Input::Checked { check: name(check), result: result.into() })
     }
 }
 

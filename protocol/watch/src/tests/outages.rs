@@ -1,7 +1,7 @@
 //! The results of several checks: which belong together, and which may end an incident.
 
 use super::host::{Host, name};
-use crate::*;
+use crate::{results::Cause, *};
 use protocol_types::{report::OutagePart, service_status::ServiceStatus::*};
 
 type Check = (&'static str, CheckKind, &'static str);
@@ -18,7 +18,7 @@ fn fail(host: &mut Host, check: Check, backends: &[&str]) {
         backends: backends.iter().copied().map(str::to_owned).collect(),
         ..Cause::default()
     };
-    host.tell(&Input::Explained { check: name(check.0), cause });
+    host.explain(check.0, cause);
 }
 
 fn part(host: &Host, check: Check) -> Option<OutagePart> {
@@ -117,7 +117,7 @@ fn errors_from_before_the_repair_of_another_check_confirm_nothing() {
             let sample =
                 Sample::Site(Box::new(SiteSample { visit, errors, ..SiteSample::default() }));
             let health =
-                host.tell(&Input::Sampled { check: name(SHOP.0), key: "shop".to_owned(), sample });
+                host.tell(&Input::Sampled { check: name(SHOP.0), id: "shop".into(), sample });
             matches!(health, Some(Health::Works(_)))
         };
         assert!((0..9).all(|_| look(&mut host, true)));
@@ -137,7 +137,7 @@ fn services_that_one_command_has_locked_out_have_one_end() {
             host.check(check, CannotStart);
             let hidden_at = Some(at.plus(std::time::Duration::from_millis(apart)));
             let cause = Cause { change: Some(check.0.to_owned()), hidden_at, ..Cause::default() };
-            host.tell(&Input::Explained { check: name(check.0), cause });
+            host.explain(check.0, cause);
             host.restart(true);
             host.pass(900);
         }
@@ -187,7 +187,7 @@ fn outage_belongs_to_each_service_that_has_caused_or_suffered_it() {
     host.incident = Some(host.now.wall);
     let blame = |host: &mut Host, service: Option<&str>| {
         let cause = Cause { service: service.map(str::to_owned), ..Cause::default() };
-        host.tell(&Input::Explained { check: name(SHOP.0), cause });
+        host.explain(SHOP.0, cause);
     };
     // A bad edit of nginx only fails the site. The last search comes after its undo.
     host.check(SHOP, AnswersWrongly);

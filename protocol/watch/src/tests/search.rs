@@ -24,7 +24,7 @@ impl Stack {
         let site = |(url, port): (&str, u16)| SiteRoute {
             url: url.to_owned(),
             server: "nginx".to_owned(),
-            server_key: "nginx".to_owned(),
+            server_id: "nginx".into(),
             server_kind: ServerKind::Unit,
             backends: vec![Backend::Tcp { host: "app".to_owned(), port }],
         };
@@ -74,10 +74,6 @@ impl Lookups for OneAddress {
 
     fn runs_elsewhere(&self, _: &str, address: &str) -> Option<bool> {
         Some(address != "10.0.0.1")
-    }
-
-    fn is_program(&self, _: &str) -> bool {
-        false
     }
 }
 
@@ -149,7 +145,7 @@ fn backend_is_only_restarted_without_a_question_if_nothing_else_explains_the_fai
     ] {
         let found = stack.restart(&[running("nginx", ""), shop, db], &causes).unwrap();
         assert_eq!(
-            (found.suspect.name.as_str(), found.reason_to_ask),
+            (found.suspect.id.name.as_str(), found.reason_to_ask),
             ("shop", expected),
             "{causes:?}"
         );
@@ -217,14 +213,16 @@ fn errors_name_the_ports_and_the_files_to_look_at() {
         running("nginx", "connection refused by 127.0.0.1:9000 and 127.0.0.1:8001"),
         down("shop", "open /srv/shop/orders.csv : No space left on device"),
     ];
-    let leads = Stack::new().search().leads(&involved, |_| false);
+    let leads = Stack::new().search().leads(&involved);
     assert_eq!(leads.refused_ports, [9000].into());
     assert_eq!(leads.wanted_ports, [("shop".to_owned(), [8001].into())]);
     assert_eq!(
         (leads.lacks_space, leads.unwritten),
         (true, vec!["/srv/shop/orders.csv".to_owned()])
     );
-    assert_eq!(Stack::new().search().leads(&involved, |_| true).wanted_ports, []);
+    let [server, shop] = involved;
+    let of_program = [server, ServiceNow { name: "pm2/anna/shop".to_owned(), ..shop }];
+    assert_eq!(Stack::new().search().leads(&of_program).wanted_ports, []);
 }
 
 #[test]

@@ -134,7 +134,7 @@ fn silence_and_old_lines_are_no_evidence_of_health() {
     host.tell(&Input::Repaired { check: check.clone() });
     assert!(matches!(host.log(""), Health::Waits(_)) && host.watch.is_unproven(&check));
     assert!(fails(&host.log("/cart=500")));
-    host.tell(&Input::Accepted { key: "app".to_owned() });
+    host.tell(&Input::Closed { id: "app".into(), incident: host.now.wall.millis() });
     assert!(!host.repeat("/cart=500", 10, 600).iter().any(fails));
 }
 
@@ -178,7 +178,7 @@ fn old_address_is_missed_only_while_clients_are_refused() {
             host.repeat("", 10, 300).iter().position(fails)
         });
         assert_eq!(found, [None, expected], "{addresses:?}");
-        assert_eq!(host.watch.lost_ports("app").is_empty(), expected.is_none());
+        assert_eq!(host.watch.lost_ports(&"app".into()).is_empty(), expected.is_none());
     }
 }
 
@@ -207,7 +207,7 @@ fn address_is_lost_although_the_list_of_the_host_is_late() {
         host.sample.clients = Some(Clients { own, open, asked: Vec::new() });
         host.log("");
     }
-    assert_eq!(host.watch.lost_ports("app"), [80].into());
+    assert_eq!(host.watch.lost_ports(&"app".into()), [80].into());
 }
 
 #[test]

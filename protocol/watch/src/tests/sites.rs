@@ -1,7 +1,7 @@
 //! Sites that hang, or answer with an error page and a good status.
 
 use super::host::{Host, fails, name};
-use crate::{life::SiteAnswer, *};
+use crate::{life::SiteAnswer, results::Cause, *};
 use protocol_types::service_status::ServiceStatus;
 use std::time::Duration;
 
@@ -14,8 +14,7 @@ fn run(host: &mut Host, url: &str, answer: SiteAnswer, repaired: Duration) -> (b
     let is_due = host.watch.next_visit(url, times, 1, host.now.mono).is_due;
     let visit = is_due.then(|| Visit { answer, took: host.latency, ..Visit::default() });
     let sample = Sample::Site(Box::new(SiteSample { visit, ..SiteSample::default() }));
-    let input =
-        Input::Sampled { check: name(&format!("sites:{url}")), key: url.to_owned(), sample };
+    let input = Input::Sampled { check: name(&format!("sites:{url}")), id: url.into(), sample };
     (is_due, host.tell(&input).unwrap())
 }
 
@@ -72,7 +71,7 @@ fn one_waiting_connection_is_suspect_only_behind_a_hanging_site() {
         if hangs {
             host.check(("sites:http://shop", CheckKind::Site, "nginx"), ServiceStatus::Frozen);
             let cause = Cause { backends: ["app".to_owned()].into(), ..Cause::default() };
-            host.tell(&Input::Explained { check: name("sites:http://shop"), cause });
+            host.explain("sites:http://shop", cause);
         }
         let health = host.judge(Sample::Ports(PortSample { waiting: 1, ..PortSample::default() }));
         assert_eq!(fails(&health), hangs);
@@ -100,9 +99,9 @@ fn fails_with(host: &mut Host, line: Option<&str>, text: &str) -> bool {
 fn show(host: &mut Host, line: Option<&str>, text: &str) -> [Health; 12] {
     let (answer, words) = (SiteAnswer::Status(200), Shape::of(text));
     let visit = Visit { answer, words, is_whole: true, ..Visit::default() };
-    let site = SiteSample { server: "app".to_owned(), visit: Some(visit), ..SiteSample::default() };
+    let site = SiteSample { server: "app".into(), visit: Some(visit), ..SiteSample::default() };
     let (key, sample) = (SHOP.to_owned(), Sample::Site(Box::new(site)));
-    let input = Input::Sampled { check: name("sites:http://shop"), key, sample };
+    let input = Input::Sampled { check: name("sites:http://shop"), id: key.into(), sample };
     [(); 12].map(|()| {
         host.log(line.unwrap_or("/=200"));
         host.tell(&input).unwrap()
@@ -150,9 +149,9 @@ fn hang_among(lines: &str) -> (usize, bool) {
         let is_due = host.watch.next_visit(SHOP, times, 1, host.now.mono).is_due;
         let answer = if number == 0 { SiteAnswer::Status(200) } else { SiteAnswer::Timeout };
         let visit = is_due.then(|| Visit { answer, ..Visit::default() });
-        let sample = SiteSample { visit, server: "app".to_owned(), ..SiteSample::default() };
+        let sample = SiteSample { visit, server: "app".into(), ..SiteSample::default() };
         let (check, sample) = (name("sites:http://shop"), Sample::Site(Box::new(sample)));
-        (is_due, host.tell(&Input::Sampled { check, key: SHOP.to_owned(), sample }).unwrap())
+        (is_due, host.tell(&Input::Sampled { check, id: SHOP.into(), sample }).unwrap())
     }));
     (runs[1..].iter().filter(|it| it.0).count(), fails(&runs[6].1))
 }
@@ -201,7 +200,7 @@ fn closing_an_incident_accepts_a_missing_page_but_no_error_of_the_server() {
         let ask =
             |host: &mut Host| [(); 12].map(|()| fails(&run(host, SHOP, answer, Duration::ZERO).1));
         assert!(ask(&mut host)[11]);
-        host.tell(&Input::Accepted { key: SHOP.to_owned() });
+        host.tell(&Input::Closed { id: SHOP.into(), incident: host.now.wall.millis() });
         host.restart(false);
         assert_eq!(ask(&mut host), [!is_accepted; 12], "{answer:?}");
     }

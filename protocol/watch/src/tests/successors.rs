@@ -6,7 +6,7 @@ use crate::{life::SiteAnswer, *};
 const SHOP: &str = "http://shop";
 
 fn tell(host: &mut Host, url: &str, sample: Sample) -> Health {
-    host.tell(&Input::Sampled { check: name(&format!("sites:{url}")), key: url.to_owned(), sample })
+    host.tell(&Input::Sampled { check: name(&format!("sites:{url}")), id: url.into(), sample })
         .unwrap()
 }
 

@@ -9,7 +9,7 @@ use super::{
 };
 use crate::script::{Script, check_says, row};
 use protocol::{
-    document::{Mode, Probe, Runbook, Step, service_step::ServiceStep},
+    document::{Mode, Probe, Runbook, Step, careful_steps::is_built_in},
     drill_report::{Surprise, SurpriseKind},
     types::id::Name,
 };
@@ -79,7 +79,7 @@ pub(super) fn candidates<'a>(stage: &Stage<'a>) -> Vec<Candidate<'a>> {
                     let watches = check_of(other).is_some_and(|it| matches!(&it.probe, Probe::Unit(it) if !it.only_failed && it.name.trim_end_matches(".service") == unit));
                     // A recipe leaves a stopped service alone.
                     let mut commands = other.steps.iter().filter_map(|it| it.action.command());
-                    let watches = watches && !commands.any(ServiceStep::is_meant_by);
+                    let watches = watches && !commands.any(is_built_in);
                     other.name != stopper.name
                         && check_of(other).is_some()
                         && (watches

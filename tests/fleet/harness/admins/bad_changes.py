@@ -6,6 +6,7 @@ from ..system import wait_for
 from .approval import UNDO, differences, disk
 from .scene import happens
 from .situation import FalseAlarm, Harm, Missed, Topic
+from .stored_state import wait_until_recorded
 
 situation = Topic()
 
@@ -54,7 +55,7 @@ def protect(scene, hosts):
         wait_for("the shop", lambda host=host: serves(host))
     scene.protect()
     for host in hosts:
-        wait_for("the record of changes", lambda host=host: host.succeeds("grep -q shop.service /var/lib/hearten/changes/services*"), 170, 2)
+        wait_until_recorded(host, "shop.service")
     hosts[-1].run("hearten status --wait 15s")
 
 

@@ -9,6 +9,7 @@ from .deploys import names
 from .risks import expect, risks
 from .scene import APPROVAL, STOP_GRACE, happens
 from .situation import FalseAlarm, Harm, Missed
+from .stored_state import wait_until_recorded
 from .units import CURL, Unit, put, wait_until
 
 VISIT = f"{CURL} -H Host:store.example 127.0.0.1/"
@@ -38,7 +39,7 @@ def project(scene, host, adapt=lambda host: None):
     if "store.example" not in (status := host.run("hearten status")):
         raise Missed(f"the site is not watched: {status}")
     keep_visiting(host, VISIT)
-    wait_until(host, "grep -q '\"store-app-1\"' /var/lib/hearten/changes/services.json")
+    wait_until_recorded(host, "store-app-1")
     wait_for_record(host)
     scene.has_been_quiet()
 

@@ -224,7 +224,7 @@ def unseen_crash(scene, host):
     """A container crashes while the agent is not running."""
     app = Container(host, "storefront", options=SERVES)
     scene.protect()
-    wait_until(host, "grep storefront /var/lib/hearten/services.json")
+    wait_until(host, "zgrep storefront /var/lib/hearten/services.json.gz")
     host.stop_agent()
     app.crash()
     host.start_agent()

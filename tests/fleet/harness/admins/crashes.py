@@ -54,7 +54,7 @@ def crash_soon_after_a_boot(scene, host):
     host.run("touch /srv/hold; systemctl -q disable worker")
     reboot(host)
     host.run("systemctl -q enable worker; systemctl start --no-block worker; systemctl restart hearten")
-    wait_until(host, "grep -q $(systemctl show --value -p InvocationID worker) /var/lib/hearten/services.json")
+    wait_until(host, "zgrep -q $(systemctl show --value -p InvocationID worker) /var/lib/hearten/services.json.gz")
     host.run("rm /srv/hold; systemctl start worker")
     worker.crash()
     scene.repairs(worker)
@@ -78,7 +78,7 @@ def crash_without_agent(scene, host):
     """nginx crashes while the agent is down. The agent still knows that it ran."""
     web = nginx(host)
     scene.protect()
-    wait_until(host, "grep nginx.service /var/lib/hearten/services.json")
+    wait_until(host, "zgrep nginx.service /var/lib/hearten/services.json.gz")
     host.run("systemctl stop hearten")
     web.crash()
     host.run("systemctl start hearten")

@@ -229,6 +229,6 @@ def redis_primary_crash(scene, host):
     server.crash()
     scene.repairs(server)
     host.run("redis-server --daemonize yes --dir /tmp --port 6380 --replicaof 127.0.0.1 6379")
-    wait_until(host, """grep '"replicas":{' /var/lib/hearten/services.json""")
+    wait_until(host, """zgrep '"replicas":{' /var/lib/hearten/services.json.gz""")
     server.crash()
     scene.repairs_after_approval(server)

@@ -10,6 +10,7 @@ from .broken_servers import keep_visiting, wait_for_record
 from .databases import AS_POSTGRES, mariadb
 from .scene import happens
 from .situation import Harm, Missed, Topic
+from .stored_state import wait_until_recorded
 from .units import CURL, Unit, nginx, php_unit, put, wait_until
 
 situation = Topic()
@@ -42,7 +43,7 @@ def store(host, folder, install):
 def protect(scene, host, service="store.service"):
     scene.protect()
     keep_visiting(host, VISIT)
-    wait_until(host, f"grep -q '\"{service}\"' /var/lib/hearten/changes/services.json")
+    wait_until_recorded(host, service)
     wait_for_record(host)
     scene.has_been_quiet()
 

@@ -7,6 +7,7 @@ import time
 from ..play import reboot
 from .scene import APPROVAL, happens
 from .situation import FalseAlarm, Harm, Missed, Topic
+from .stored_state import wait_until_recorded
 from .units import CURL, SITE, Unit, application, nginx, put, wait_until
 
 situation = Topic()
@@ -48,7 +49,7 @@ def shops(host, *names, settings=()):
 
 def protect(scene, host, name):
     scene.protect()
-    wait_until(host, f"grep -q {name}.service /var/lib/hearten/changes/services.json")
+    wait_until_recorded(host, f"{name}.service")
     time.sleep(10)
 
 

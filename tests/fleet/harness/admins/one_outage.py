@@ -7,11 +7,11 @@ from ..play import reboot
 from .idle_services import SERVER, keep_visiting
 from .scene import APPROVAL, happens
 from .situation import FalseAlarm, Harm, Missed, Topic
+from .stored_state import STATE, wait_until_recorded
 from .units import CURL, Unit, application, nginx, put, wait_until
 
 situation = Topic()
 
-STATE = "/var/lib/hearten/services.json"
 CART_SETTINGS = "/etc/cart.conf"
 
 
@@ -22,7 +22,7 @@ def break_cart(scene, host):
     nginx(host, "listen 80; location = / { return 200 shop; } location /cart { proxy_pass http://127.0.0.1:7001/cart; }")
     application(host, "visitors", "while sleep 1; do curl -s -m 2 -A Browser 127.0.0.1/ 127.0.0.1/cart; done >/dev/null")
     scene.protect()
-    wait_until(host, "grep -q nginx.service /var/lib/hearten/changes/services.json")
+    wait_until_recorded(host, "nginx.service")
     host.run("sleep 25; sed -i --follow-symlinks s/7001/7002/ /etc/nginx/sites-enabled/*; systemctl reload nginx")
     if not (found := happens(lambda: scene.problems(APPROVAL))):
         raise Missed(f"no question: {scene.messages()}")
@@ -36,7 +36,7 @@ def serve_cart(scene, host):
     nginx(host, "listen 80; location / { proxy_pass http://127.0.0.1:7001; }")
     keep_visiting(host, "127.0.0.1/cart")
     scene.protect()
-    wait_until(host, "grep -q cart.service /var/lib/hearten/changes/services.json")
+    wait_until_recorded(host, "cart.service")
 
 
 def mistype(scene, host):
@@ -110,7 +110,7 @@ def deadlock_behind_a_site(scene, host):
     cart = application(host, "cart", "cd /srv; exec python3 /opt/cart.py")
     nginx(host, "listen 80; location / { proxy_pass http://127.0.0.1:7001; }")
     scene.protect()
-    wait_until(host, "grep -q cart.service /var/lib/hearten/changes/services.json")
+    wait_until_recorded(host, "cart.service")
     host.run("sleep 35; touch /run/deadlock")
     scene.repairs(cart)
     time.sleep(20)
@@ -124,7 +124,7 @@ def failed_start_after_a_change(scene, host):
     application(host, "ledger", "exec sleep infinity",
                 "ExecStartPre=sh -c 'grep -q workers /etc/ledger/main.conf || { sleep 8; echo ERROR in /etc/ledger/main.conf; exit 1; }'")
     scene.protect()
-    wait_until(host, "grep -q ledger.service /var/lib/hearten/changes/services.json")
+    wait_until_recorded(host, "ledger.service")
     host.run("sleep 25; sed -i s/workers/wrokers/ /etc/ledger/main.conf; systemctl kill -s KILL ledger")
     host.run(re.search(APPROVAL, scene.reports(Unit(host, "ledger"), "would then load the change of /etc/ledger/main.conf", APPROVAL))[1])
     scene.reports(Unit(host, "ledger"), "ERROR in /etc/ledger/main.conf", "An undo would restore")

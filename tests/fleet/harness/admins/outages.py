@@ -110,7 +110,7 @@ def firewall(scene, host, _neighbor):
     """A firewall rule blocks visitors, while the site answers on its host."""
     web = nginx(host)
     scene.protect()
-    wait_until(host, "grep -q web-2 /var/lib/hearten/services.json")
+    wait_until(host, "zgrep -q web-2 /var/lib/hearten/services.json.gz")
     host.run("""nft add table inet block; nft add chain inet block in '{ type filter hook input priority 0; }'
         nft add rule inet block in iif != lo tcp dport 80 drop""")
     web.word = "firewall"

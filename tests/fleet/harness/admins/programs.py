@@ -7,6 +7,7 @@ from .idle_services import reports_only
 from .risks import expect, risks
 from .scene import APPROVAL, happens
 from .situation import Harm, Missed
+from .stored_state import wait_until_recorded
 from .units import put, wait_until
 
 # The manager restarts all but the first.
@@ -43,9 +44,9 @@ def play(scene, host, control, prefix):
         if host.succeeds(f"hearten host show {host.name} --json | grep -q {prefix}/"):
             raise Harm("the private programs of a user are watched")
         name_anna(host)
-        wait_until(host, f"grep -q {prefix}/frozen /var/lib/hearten/services.json")
+        wait_until(host, f"zgrep -q {prefix}/frozen /var/lib/hearten/services.json.gz")
     if prefix.startswith("systemd"):
-        wait_until(host, f"grep -q {prefix}/crashed /var/lib/hearten/changes/services.json")
+        wait_until_recorded(host, f"{prefix}/crashed")
     host.run("cd /srv/runs; kill -9 $(cat crashed); kill -STOP $(cat frozen)")
     if not prefix.startswith("systemd"):
         if not (asked := happens(lambda: scene.problems(f"{prefix}/crashed", "forbid a restart", APPROVAL))) or runs("crashed") != 1:

@@ -6,6 +6,7 @@ from .approval import UNDO, approve, approve_if_offered, describe
 from .broken_servers import INSTALL, wait_for_record
 from .scene import RECOVERY, happens
 from .situation import Harm, Missed, Topic
+from .stored_state import wait_until_recorded
 from .units import CURL, Unit, put, wait_until
 
 situation = Topic()
@@ -30,7 +31,7 @@ def scanned(host):
 
 
 def is_recorded(host, unit):
-    wait_until(host, f"grep -q '\"{unit}.service\":{{' /var/lib/hearten/changes/services.json")
+    wait_until_recorded(host, f"{unit}.service")
 
 
 def protect(scene, host, unit):
@@ -104,7 +105,7 @@ def agent_dies_after_its_question(scene, host):
     protect(scene, host, "store")
     typo(host, "store", "/etc/store/app.conf")
     question = scene.reports(Unit(host, "store"), UNDO)
-    stored = host.attempt("systemctl kill -s KILL hearten; cat /var/lib/hearten/changes/incidents.json").stdout
+    stored = host.attempt("systemctl kill -s KILL hearten; zcat /var/lib/hearten/services.json.gz").stdout
     if re.search(UNDO, question)[1].split()[-1] not in stored:
         raise Missed(f"the change is not stored: {question}")
     if not happens(lambda: host.succeeds("hearten incident list") and scene.fleet.is_complete()):

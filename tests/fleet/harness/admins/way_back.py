@@ -1,6 +1,5 @@
 """The safeguards of an undo, its approval from a phone, and what the record of changes costs and reveals."""
 
-import json
 import re
 import time
 
@@ -22,6 +21,7 @@ from .containers import DOCKER, PODMAN, Container
 from .databases import mariadb
 from .scene import APPROVAL, RECOVERY, happens
 from .situation import FalseAlarm, Harm, Missed, Topic
+from .stored_state import recorded_services
 from .units import CURL, SITE, Unit, application, php_unit, put, wait_until
 
 situation = Topic()
@@ -269,7 +269,7 @@ def cost_of_the_record(scene, host):
     nanoseconds += int(host.run(listening))
     log = host.run(f"journalctl -u hearten -o cat --since=-{COST_SECONDS}s")
     ticks = [int(found) for found in re.findall(r"looked for changes.*ticks=(\d+)", log)]
-    services = len(json.loads(host.run("cat /var/lib/hearten/changes/services.json"))["value"])
+    services = len(recorded_services(host))
     percent, mib = (sum(ticks) + nanoseconds / 1e7) / COST_SECONDS, int(host.run("du -sk /var/lib/hearten/changes | cut -f 1")) / 1024
     figures = f"{services} services, {len(ticks)} scans, {percent:.3f} % of a core, {mib:.1f} MiB"
     if services < 10 or len(ticks) < 10 or percent > 0.1 or mib > 64:

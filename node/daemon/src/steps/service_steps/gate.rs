@@ -13,8 +13,8 @@ use protocol::{
     types::healing::{RepairClaim, RepairKind},
 };
 use protocol_watch::{
-    ReasonToAsk, Suspect,
-    gate::{Case, Consent, Evidence, Fact, Failure, Halt, LastLook, Permit, Question, Wish},
+    Act, Ask, Input, Output, ReasonToAsk, Step, Suspect,
+    gate::{Consent, Evidence, Fact, Failure, LastLook, Question, Wish},
     life::{Phase, ServiceState},
 };
 use std::{collections::BTreeSet, time::Duration};
@@ -23,8 +23,6 @@ use std::{collections::BTreeSet, time::Duration};
 pub(super) struct Request<'a> {
     pub(super) wish: Wish,
     pub(super) heals: bool,
-    /// Its state, if the step knows more than the facts of its manager.
-    pub(super) state: Option<ServiceState>,
     /// Further paths of its settings, and those that an undo has just restored.
     pub(super) configuration: &'a [String],
     pub(super) undone: BTreeSet<String>,
@@ -32,27 +30,34 @@ pub(super) struct Request<'a> {
 
 impl Request<'_> {
     pub(super) const fn to(wish: Wish) -> Self {
-        Self { wish, heals: false, state: None, configuration: &[], undone: BTreeSet::new() }
+        Self { wish, heals: false, configuration: &[], undone: BTreeSet::new() }
     }
 }
 
 impl Repair<'_> {
-    /// `name` is that in the step. After a slow decision, the target has the latest facts.
+    /// Returns what to do, or `None` if its processes may only go on. `name` is that in the step.
+    ///
+    /// After a slow decision, the target has the latest facts.
     pub(super) async fn pass_gate(
         &self,
         name: &str,
         target: &mut Target,
         request: Request<'_>,
-    ) -> Result<Permit, StepError> {
-        let (host, mut case) = (&self.daemon.host, self.case(name, target, &request).await?);
+    ) -> Result<Option<Wish>, StepError> {
+        let (host, mut step) = (&self.daemon.host, self.step(name, target, &request).await?);
         let (facts, mut suspect) = (&host.facts, None);
         loop {
-            let question = match case.decide() {
-                Ok(permit) => return Ok(permit),
-                Err(Halt::Ask(reason)) => return Err(self.decline(name, target, reason).await),
-                Err(Halt::Need(question)) => question,
+            let input = Input::Wished { id: target.id(), step: step.clone().into() };
+            let question = match facts.services().tell(input).pop() {
+                Some(Output::Act(Act::Repair(wish))) => return Ok(Some(wish)),
+                Some(Output::Act(Act::Continue)) => return Ok(None),
+                Some(Output::Act(Act::Decline(reason))) => {
+                    return Err(self.decline(name, target, reason).await);
+                }
+                Some(Output::Ask(Ask::Fact(question))) => question,
+                other => unreachable!("a step gets no {other:?}"),
             };
-            let evidence = &mut case.evidence;
+            let evidence = &mut step.evidence;
             match question {
                 Question::Rivals => evidence.rivals = target.rival().await.into(),
                 Question::Unloaded => {
@@ -90,14 +95,14 @@ impl Repair<'_> {
         }
     }
 
-    async fn case(
+    async fn step(
         &self,
         name: &str,
         target: &Target,
         request: &Request<'_>,
-    ) -> Result<Case, String> {
-        let (host, facts, history) = (&self.daemon.host.facts, target.facts(), target.history());
-        let (left_down, now) = (target.left_down(host).await?, self.daemon.now());
+    ) -> Result<Step, String> {
+        let (facts, down) = (target.facts(), target.down_facts(&self.daemon.host.facts).await?);
+        let (now, is_for_site) = (self.daemon.now(), self.is_for_site());
         let down_for = if let Phase::Ended(end) = facts.phase { end.age } else { Duration::ZERO };
         let claim = RepairClaim {
             service: name.to_owned(),
@@ -114,18 +119,18 @@ impl Repair<'_> {
             None if self.has_approval() => Consent::Person,
             None => Consent::None,
         };
-        let (intent, agent) = (target.intent(host), self.daemon.agent());
-        Ok(Case {
+        let agent = self.daemon.agent();
+        Ok(Step {
             wish: request.wish,
             consent,
             heals: request.heals,
             asks_first: !may_heal(&agent),
             was_paused: agent.was_paused(now, self.order, down_for),
-            state: request.state.unwrap_or_else(|| facts.state(history, uptime())),
+            is_for_site,
             facts: facts.clone(),
-            history: history.clone(),
-            intent,
-            left_down,
+            down,
+            is_started_by_system: target.is_started_by_system(),
+            forbids_restart: target.forbids_restart(),
             evidence: Evidence::default(),
         })
     }
@@ -138,7 +143,7 @@ impl Repair<'_> {
     ) -> Result<Result<Failure, ReasonToAsk>, String> {
         let (facts, (check, _)) = (&self.daemon.host.facts, check_of(self.daemon, self.order)?);
         let found = diagnoses::find_restart(self.daemon, &check.name).await?;
-        let Some(found) = found.filter(|it| it.suspect.name == target.name()) else {
+        let Some(found) = found.filter(|it| it.suspect.id.name == target.name()) else {
             let state = target.facts().state(target.history(), uptime());
             let is_vague = state == ServiceState::Serving;
             return Ok(Err(if is_vague {

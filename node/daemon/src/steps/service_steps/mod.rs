@@ -15,7 +15,7 @@ use node_changes::Explanation;
 use node_system::{
     environment::Environment,
     services::{
-        ProgramService, Target, UnitService,
+        Target,
         healing::{reload_container, reload_unit},
     },
 };
@@ -24,18 +24,13 @@ use protocol::{
     document::{
         Check, Probe, error_lines,
         parse::standing_approval::StandingApproval,
-        service_step::{ServiceAction, ServiceStep, StepTarget},
+        repair::{self, RepairAction, RepairCommand, RepairError, Scope},
         spec::ServiceName,
     },
     record::attempt_report::AttemptReport,
     types::{outcome::Outcome, verdict::Verdict},
 };
-use protocol_watch::{
-    TargetKind,
-    gate::{Permit, Wish},
-    life::Phase,
-};
-use targets::Wanted;
+use protocol_watch::{TargetKind, gate::Wish, life::Phase};
 
 struct Repair<'a> {
     daemon: &'a Daemon,
@@ -107,94 +102,79 @@ impl Repair<'_> {
                     .into(),
             );
         }
-        if ServiceStep::is_undo(&words) {
-            return self.undo().await.map(Some);
-        }
-        let ServiceStep { action, target, heals } = ServiceStep::parse(&words)?;
+        let command = RepairCommand::of_words(&words);
+        let refusal = |it: RepairError| format!("{it} ({}); see `hearten help recipes`", it.hint());
+        let repair::Repair { action, scope, heals } = command.checked().map_err(refusal)?;
+        let wish = match action {
+            RepairAction::Undo => return self.undo().await.map(Some),
+            _ if scope == Scope::Program => Err(format!("{words:?} names no unit or container"))?,
+            RepairAction::Start => Wish::Start,
+            RepairAction::Restart => Wish::Restart,
+        };
         let probe = check_of(self.daemon, self.order).map(|(check, _)| check.probe);
         // The item of some checks needn't be a unit.
-        let (kind, name, configuration) = match target {
-            StepTarget::Container => (TargetKind::Container, None, Vec::new()),
-            StepTarget::Backend => {
+        let (kind, name) = match command.arguments.first().cloned() {
+            None if heals => {
                 let (check, _) = check_of(self.daemon, self.order)?;
                 let target = healing::target(self.daemon, self.order, &check);
                 let (kind, name) = self.in_time(Outcome::Refused, target).await?;
-                (kind, Some(name), Vec::new())
+                (kind, Some(name))
             }
-            StepTarget::Unit { name, configuration } => match (&probe, ServiceName::parse(&name)) {
+            None => (TargetKind::Container, None),
+            Some(name) => match (&probe, ServiceName::parse(&name)) {
                 (Ok(Probe::Program(item)), _) if item.name == name => {
-                    (TargetKind::Program, Some(name), configuration)
+                    (TargetKind::Program, Some(name))
                 }
                 (Ok(Probe::Work(_)), ServiceName::Container(name)) => {
-                    (TargetKind::Container, Some(name), configuration)
+                    (TargetKind::Container, Some(name))
                 }
-                _ => (TargetKind::Unit, Some(name), configuration),
+                _ => (TargetKind::Unit, Some(name)),
             },
         };
+        let is_proxy = matches!(kind, TargetKind::StaleProxy | TargetKind::StaleProxyInContainer);
+        let wish = if is_proxy { Wish::Reload } else { wish };
+        let configuration = command.arguments.get(1..).unwrap_or_default();
         let judged = async {
-            let (mut target, request) = self.read(kind, (action, heals), name.as_deref()).await?;
-            let (name, wish) = (name.unwrap_or_else(|| target.name().to_owned()), request.wish);
-            let request = Request { configuration: &configuration, ..request };
+            let mut target = self.examine((kind, name.as_deref()), wish, heals).await?;
+            let name = name.unwrap_or_else(|| target.name().to_owned());
+            let request = Request { heals, configuration, ..Request::to(wish) };
             let permit = self.pass_gate(&name, &mut target, request).await?;
-            Ok::<_, StepError>((name, target, wish, permit))
+            Ok::<_, StepError>((name, target, permit))
         };
-        let (name, target, wish, permit) = self.in_time(Outcome::Refused, judged).await?;
-        let has_ended = matches!(target.facts().phase, Phase::Ended(_));
-        let done = match (permit, wish) {
-            (Permit::Continue, _) => format!("continued {name}, which was suspended"),
-            (_, Wish::Reload) => {
+        let (name, target, permit) = self.in_time(Outcome::Refused, judged).await?;
+        let done = match permit {
+            None => format!("continued {name}, which was suspended"),
+            Some(Wish::Reload) => {
                 format!("reloaded {name}, which had the old address of its backend")
             }
-            _ if has_ended => format!("started {name}"),
+            _ if matches!(target.facts().phase, Phase::Ended(_)) => format!("started {name}"),
             _ => format!("restarted {name}"),
         };
-        let output = match (&target, permit, wish) {
-            (Target::Unit(unit), Permit::Wish, Wish::Start) => {
-                let revives = action == ServiceAction::Start && heals;
-                self.run_job((&name, unit), (ServiceAction::Start, revives), done, step).await?
-            }
-            (Target::Unit(unit), Permit::Wish, Wish::Restart) => {
-                self.run_job((&name, unit), (ServiceAction::Restart, false), done, step).await?
+        let output = match (&target, permit) {
+            (Target::Unit(unit), Some(permit @ (Wish::Start | Wish::Restart))) => {
+                let revives = action == RepairAction::Start && heals;
+                self.run_job((&name, unit), (permit, revives), done, step).await?
             }
             _ => {
-                self.in_time(Outcome::Unknown, self.act(&target, permit, wish)).await?;
+                self.in_time(Outcome::Unknown, self.act(&target, permit)).await?;
                 Some(done)
             }
         };
         // These checks can't tell a start from a failure.
         if output.is_some() && heals && matches!(probe, Ok(Probe::Site(_) | Probe::Work(_))) {
-            healing::await_start(self.daemon, &check_of(self.daemon, self.order)?, &name).await;
+            healing::await_start(self.daemon, &check_of(self.daemon, self.order)?, &target.id())
+                .await;
         }
         Ok(output)
     }
 
-    async fn read(
-        &self,
-        kind: TargetKind,
-        wanted @ (_, heals): Wanted,
-        name: Option<&str>,
-    ) -> Result<(Target, Request<'static>), StepError> {
-        match (kind, name) {
-            (TargetKind::Container, _) | (_, None) => self.container(heals, name).await,
-            (TargetKind::Unit, Some(name)) => self.unit(wanted, name).await,
-            (TargetKind::Program, Some(name)) => self.program(wanted, name).await,
-            (TargetKind::StaleProxy, Some(name)) => {
-                let unit = UnitService::read(&self.daemon.host.facts, name, true).await?;
-                Ok((Target::Unit(unit.into()), Request::to(Wish::Reload)))
-            }
-            (TargetKind::StaleProxyInContainer, Some(_)) => {
-                Ok((self.read_container(name).await?, Request::to(Wish::Reload)))
-            }
-        }
-    }
-
     /// All but the start and the restart of a unit, which may outlast the agent.
-    async fn act(&self, target: &Target, permit: Permit, wish: Wish) -> Result<(), String> {
+    async fn act(&self, target: &Target, permit: Option<Wish>) -> Result<(), String> {
         let facts = &self.daemon.host.facts;
         match target {
-            _ if permit == Permit::Continue => target.running().resume(facts).await,
+            _ if permit.is_none() => target.running().resume(facts).await,
             Target::Unit(_) => reload_unit(facts, target.name()).await,
-            Target::Container(_) if wish == Wish::Reload => {
+            Target::Container(_) if permit == Some(Wish::Reload) => {
                 reload_container(facts, target.name()).await
             }
             Target::Container(it) => it.start().await.map_err(|error| error.to_string()),
@@ -206,17 +186,7 @@ impl Repair<'_> {
     async fn pass_gate_with_undo(&self, found: &Explanation) -> Result<(), StepError> {
         let (host, paths) = (&self.daemon.host, found.undo.iter().map(|it| it.path.clone()));
         for (name, kind) in host.changes.loaders(&found.involved, &found.undo) {
-            let mut target = match kind {
-                TargetKind::Container | TargetKind::StaleProxyInContainer => {
-                    self.read_container(Some(&name)).await?
-                }
-                TargetKind::Program => {
-                    Target::Program(ProgramService::read(&host.facts, &name).await?.into())
-                }
-                TargetKind::Unit | TargetKind::StaleProxy => {
-                    Target::Unit(UnitService::read(&host.facts, &name, true).await?.into())
-                }
-            };
+            let mut target = self.read(kind, Some(&name)).await?;
             let request =
                 Request { undone: paths.clone().collect(), ..Request::to(Wish::LoadUndo) };
             self.pass_gate(&name, &mut target, request).await?;

@@ -1,100 +1,84 @@
-//! Reads the service of a step from its manager, and says what the step means for it in its present phase.
+//! Reads the service of a step from its manager. One that runs is observed, unless the check has the proof of its failure.
 
-use super::{Repair, check_of, confirm_failure, gate::Request};
+use super::{Repair, check_of, confirm_failure};
 use crate::{checks::check_runner, steps::step_error::StepError};
 use node_probes::checks::address_of;
 use node_system::{
     managers::engines::ContainerError,
-    services::{ContainerService, ProgramService, Target, UnitService, uptime},
+    services::{ContainerService, ProgramService, Target, UnitService},
 };
-use protocol::{
-    document::{Probe, service_step::ServiceAction},
-    types::verdict::Verdict,
-};
-use protocol_watch::{
-    gate::Wish,
-    life::{Phase, ServiceState},
-};
-
-/// The action of a step, and whether it is `revive` or `heal`.
-pub(super) type Wanted = (ServiceAction, bool);
+use protocol::{document::Probe, types::verdict::Verdict};
+use protocol_watch::{TargetKind, gate::Wish, life::Phase};
 
 impl Repair<'_> {
-    /// `heal` also starts the backend of a site, if that is down.
-    pub(super) async fn unit(
+    /// Without a name, it is the container of the incident.
+    pub(super) async fn read(
         &self,
-        (action, heals): Wanted,
-        name: &str,
-    ) -> Result<(Target, Request<'static>), StepError> {
+        kind: TargetKind,
+        name: Option<&str>,
+    ) -> Result<Target, StepError> {
+        let facts = &self.daemon.host.facts;
+        Ok(match (kind, name) {
+            (TargetKind::Program, Some(name)) => {
+                Target::Program(ProgramService::read(facts, name).await?.into())
+            }
+            (TargetKind::Unit | TargetKind::StaleProxy, Some(name)) => {
+                Target::Unit(UnitService::read(facts, name, true).await?.into())
+            }
+            _ => match ContainerService::named(facts, name, &self.environment).await {
+                Ok(container) => Target::Container(container.into()),
+                Err(error @ ContainerError::Missing(_)) => Err(StepError::declined(error))?,
+                Err(error) => Err(error.to_string())?,
+            },
+        })
+    }
+
+    /// For a start or a restart.
+    pub(super) async fn examine(
+        &self,
+        (kind, name): (TargetKind, Option<&str>),
+        wish: Wish,
+        heals: bool,
+    ) -> Result<Target, StepError> {
+        match (kind, name) {
+            (TargetKind::Unit, Some(name)) => return self.unit(name, wish, heals).await,
+            (TargetKind::Container, Some(_)) if !heals || self.has_approval() => {
+                confirm_failure(self.daemon, self.order).await?;
+            }
+            _ => {}
+        }
+        match self.read(kind, name).await? {
+            Target::Program(program) if matches!(program.facts.phase, Phase::Running(_)) => {
+                confirm_failure(self.daemon, self.order).await?;
+                Ok(Target::Program(program.observe().await?.into()))
+            }
+            other @ (Target::Unit(_) | Target::Container(_) | Target::Program(_)) => Ok(other),
+        }
+    }
+
+    pub(super) fn is_for_site(&self) -> bool {
+        check_of(self.daemon, self.order)
+            .is_ok_and(|(check, _)| matches!(check.probe, Probe::Site(_)))
+    }
+
+    async fn unit(&self, name: &str, wish: Wish, heals: bool) -> Result<Target, StepError> {
         let (check, facts) = (check_of(self.daemon, self.order), &self.daemon.host.facts);
         let is_named = self.environment.get("HEARTEN_ITEM") != Some(name)
             || check.as_ref().is_ok_and(|(check, _)| check.is_for_known_services());
-        let is_of_site =
-            check.as_ref().is_ok_and(|(check, _)| matches!(check.probe, Probe::Site(_)));
-        let mut unit = UnitService::read(facts, name, is_named && !is_of_site).await?;
-        if action == ServiceAction::Start
-            || (heals && is_of_site && matches!(unit.facts.phase, Phase::Ended(_)))
-        {
-            return Ok((Target::Unit(unit.into()), Request { heals, ..Request::to(Wish::Start) }));
+        let mut unit = UnitService::read(facts, name, is_named && !self.is_for_site()).await?;
+        if wish == Wish::Restart {
+            let (check, variables) = check?;
+            // Such a check has no address whose queue could show that the service is frozen.
+            let is_indirect = matches!(check.probe, Probe::Site(_) | Probe::Work(_));
+            if !(heals && is_indirect) || self.has_approval() {
+                let address = address_of(facts, &check).await?;
+                let passes = async {
+                    check_runner::run(self.daemon, &check, variables).await.0.verdict
+                        == Verdict::Pass
+                };
+                unit = unit.observe(address, passes).await?;
+            }
         }
-        let (check, variables) = check?;
-        // Such a check has no address whose queue could show that the service is frozen.
-        let is_indirect = is_of_site || matches!(check.probe, Probe::Work(_));
-        if !(heals && is_indirect) || self.has_approval() {
-            let address = address_of(facts, &check).await?;
-            let passes = async {
-                check_runner::run(self.daemon, &check, variables).await.0.verdict == Verdict::Pass
-            };
-            unit = unit.observe(address, passes).await?;
-        }
-        Ok((Target::Unit(unit.into()), Request { heals, ..Request::to(Wish::Restart) }))
-    }
-
-    /// The start of a program that runs is a restart. An approved restart also starts one that is down.
-    pub(super) async fn program(
-        &self,
-        (action, heals): Wanted,
-        name: &str,
-    ) -> Result<(Target, Request<'static>), StepError> {
-        let mut program = ProgramService::read(&self.daemon.host.facts, name).await?;
-        if let Phase::Running(_) = program.facts.phase {
-            confirm_failure(self.daemon, self.order).await?;
-            program = program.observe().await?;
-        }
-        let target = Target::Program(program.into());
-        let restarts = target.runs() || (action == ServiceAction::Restart && !self.has_approval());
-        let wish = if restarts { Wish::Restart } else { Wish::Start };
-        Ok((target, Request { heals, ..Request::to(wish) }))
-    }
-
-    /// Without a name, it is that of the incident.
-    pub(super) async fn read_container(&self, name: Option<&str>) -> Result<Target, StepError> {
-        match ContainerService::named(&self.daemon.host.facts, name, &self.environment).await {
-            Ok(container) => Ok(Target::Container(container.into())),
-            Err(error @ ContainerError::Missing(_)) => Err(StepError::declined(error)),
-            Err(error) => Err(error.to_string().into()),
-        }
-    }
-
-    /// An approved start of a container that runs is a restart.
-    pub(super) async fn container(
-        &self,
-        heals: bool,
-        name: Option<&str>,
-    ) -> Result<(Target, Request<'static>), StepError> {
-        if heals && !self.has_approval() {
-            let request = Request { heals, ..Request::to(Wish::Restart) };
-            return Ok((self.read_container(name).await?, request));
-        } else if name.is_some() {
-            confirm_failure(self.daemon, self.order).await?;
-        }
-        let target = self.read_container(name).await?;
-        if !(target.runs() && self.has_approval()) {
-            return Ok((target, Request::to(Wish::Start)));
-        }
-        // Its engine only knows that it runs. The check of the incident knows that it fails.
-        let serves = target.facts().state(target.history(), uptime()) == ServiceState::Serving;
-        let state = serves.then_some(ServiceState::AnswersWrongly);
-        Ok((target, Request { state, ..Request::to(Wish::Restart) }))
+        Ok(Target::Unit(unit.into()))
     }
 }

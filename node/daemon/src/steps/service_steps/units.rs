@@ -7,14 +7,15 @@ use crate::{
 };
 use node_actions::steps::supervisor::StepOrder;
 use node_system::services::{Unfinished, UnitService};
-use protocol::{document::service_step::ServiceAction, types::outcome::Outcome};
+use protocol::types::outcome::Outcome;
+use protocol_watch::gate::Wish;
 
 impl Repair<'_> {
     /// `revives` says that the step is `revive`. `done` is the output after a success.
     pub(super) async fn run_job(
         &self,
         (name, unit): (&str, &UnitService),
-        (action, revives): (ServiceAction, bool),
+        (wish, revives): (Wish, bool),
         done: String,
         step: StepOrder,
     ) -> Result<Option<String>, StepError> {
@@ -25,7 +26,7 @@ impl Repair<'_> {
             moved.extend(found.await?.map(|it| format!("\n{it}")));
         }
         unit.record_start();
-        let (outcome, output) = match Box::pin(unit.carry_out(action)).await {
+        let (outcome, output) = match Box::pin(unit.carry_out(wish)).await {
             Ok(()) => (Outcome::Succeeded, String::new()),
             Err(Unfinished::Failed(why)) => (Outcome::Failed, why),
             Err(Unfinished::Continues(command)) => {

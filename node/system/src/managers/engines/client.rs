@@ -7,6 +7,7 @@ use crate::{
     http_client::{HttpClient, root_cause},
     managers::systemd::activation::{self, Target},
 };
+use protocol_watch::{ServiceId, life::ServiceHistory};
 use reqwest::{Method, Response, StatusCode, header::CONTENT_TYPE};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -51,14 +52,21 @@ pub(super) fn docker() -> Option<Engine> {
     Some(Engine(SOCKETS[0].into())).filter(|it| it.0.exists())
 }
 
-/// The key of a container of this name, on each engine.
-pub fn keys(name: &str, socket: Option<&str>) -> Vec<String> {
-    engines(socket).into_iter().flatten().map(|engine| engine.key(name)).collect()
+/// A container of this name, on each engine.
+pub fn ids(name: &str, socket: Option<&str>) -> Vec<ServiceId> {
+    engines(socket).into_iter().flatten().map(|engine| engine.id_of(name)).collect()
 }
 
-/// The name of the container, if this is the key of one.
-pub fn name_in(key: &str) -> Option<&str> {
-    Some(key.strip_prefix('/')?.rsplit_once(':')?.1)
+/// The names of the containers on these engines whose history fits.
+pub fn known(
+    facts: &Facts,
+    socket: Option<&str>,
+    fits: impl Fn(&ServiceHistory) -> bool,
+) -> Vec<String> {
+    let engines = ids("", socket);
+    facts
+        .services()
+        .ask(|it| it.names(|id, it| engines.iter().any(|it| it.kind == id.kind) && fits(it)))
 }
 
 /// Whether a pause forbids requests to an engine, because systemd listens for it.
@@ -97,8 +105,8 @@ pub async fn running(socket: Option<&str>) -> Result<Vec<String>, ContainerError
 }
 
 impl Engine {
-    pub(super) fn key(&self, container: &str) -> String {
-        format!("{}:{container}", self.0.display())
+    pub(super) fn id_of(&self, container: &str) -> ServiceId {
+        ServiceId::container(&self.0.to_string_lossy(), container)
     }
 
     pub(super) fn error(&self, reason: String) -> ContainerError {

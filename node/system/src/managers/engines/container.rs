@@ -8,6 +8,7 @@ use super::{
 use crate::{environment::Environment, facts::service_memory::uptime};
 use jiff::Timestamp;
 use protocol::agent::environment::{CONTAINER, CONTAINER_SOCKET};
+use protocol_watch::{ServiceId, looks::LostNetwork};
 use reqwest::Method;
 use serde::Deserialize;
 use std::{
@@ -19,15 +20,6 @@ use std::{
 pub struct Container {
     pub(super) engine: Engine,
     pub details: Details,
-}
-
-/// Why a running container is cut off from the network that it has joined.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum LostNetwork {
-    #[error("has lost the network of {0}, which has restarted since")]
-    OwnerRestarted(String),
-    #[error("has lost its network, whose container was removed: create it anew")]
-    OwnerRemoved,
 }
 
 impl Container {
@@ -74,8 +66,8 @@ impl Container {
     }
 
     /// Names it in the history of the services. A new container with the same name continues that history.
-    pub fn key(&self) -> String {
-        self.engine.key(self.name())
+    pub fn id(&self) -> ServiceId {
+        self.engine.id_of(self.name())
     }
 
     /// Its latest start, from the boot.

@@ -64,7 +64,7 @@ pub async fn keep_earlier_images(facts: &Facts) {
     let (mut kept, mut has_changed, mut has_tags) = (KeptImages::default(), true, true);
     loop {
         if let Some(engine) =
-            docker().filter(|it| !facts.services().that_should_run(&it.key("")).is_empty())
+            docker().filter(|it| !super::known(facts, it.0.to_str(), |it| it.expected.should_run).is_empty())
             // Deploys run during a pause. Their events show that the engine works.
             && (!must_rest(facts, None).await || (has_changed && !engine.is_stopped().await))
         {
@@ -88,7 +88,7 @@ async fn images_in_use(facts: &Facts, engine: &Engine, age_max: Duration) -> BTr
     let own = all.iter().flat_map(|it| it.iter()).filter(|it| {
         it.engine.0 == engine.0
             && !it.details.host_config.auto_remove
-            && facts.services().get(&it.key()).expected.should_run
+            && facts.services().get(&it.id()).expected.should_run
     });
     own.map(|it| it.details.image.clone()).collect()
 }

@@ -11,6 +11,7 @@ use super::{
 use crate::facts::{Facts, Found, sockets};
 use ipnet::IpNet;
 use parking_lot::Mutex;
+use protocol_watch::ServiceId;
 use serde::Deserialize;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -47,9 +48,8 @@ impl Deref for Entry {
 #[derive(Debug, Default)]
 pub struct Containers(Vec<Arc<Entry>>);
 
-/// By their keys in the history.
 #[derive(Default)]
-struct Known(Mutex<BTreeMap<String, Arc<Entry>>>);
+struct Known(Mutex<BTreeMap<ServiceId, Arc<Entry>>>);
 
 /// Whether a container has ended during this pause. A deploy does that, and its sites must be found again.
 #[derive(Default)]
@@ -87,7 +87,7 @@ impl Known {
         let mut keys = BTreeSet::new();
         for one in listed.iter().take(CONTAINERS_MAX) {
             let mut names = one.names.iter().map(|it| it.trim_start_matches('/'));
-            let Some(key) = names.find(|it| !it.contains('/')).map(|it| engine.key(it)) else {
+            let Some(key) = names.find(|it| !it.contains('/')).map(|it| engine.id_of(it)) else {
                 continue;
             };
             let is_current = self.0.lock().get(&key).is_some_and(|it| {

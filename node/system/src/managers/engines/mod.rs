@@ -24,5 +24,5 @@ pub mod service;
 pub mod swarm;
 
 pub use client::ContainerError;
-pub use client::{keys, must_rest, name_in, running};
-pub use container::{Container, LostNetwork};
+pub use client::{ids, known, must_rest, running};
+pub use container::Container;

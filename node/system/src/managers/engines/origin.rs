@@ -2,12 +2,14 @@
 
 use super::{
     answers::Details,
-    client::{ContainerError, Engine, keys},
+    client::{ContainerError, Engine},
     listing::{self, Containers},
 };
-use crate::facts::{FRESH, Facts, service_memory::wall_clock};
+use crate::facts::{FRESH, Facts};
 use protocol::types::time::Timestamp;
-use protocol_watch::{Files, Removal, RemovalLook, life::expectations::ContainerOrigin};
+use protocol_watch::{
+    Files, ServiceId, ServiceKind, life::expectations::ContainerOrigin, looks::RemovalFacts,
+};
 use reqwest::Method;
 use std::{io, time::UNIX_EPOCH};
 
@@ -61,8 +63,11 @@ async fn state_of_files(origin: &ContainerOrigin) -> Files {
     state
 }
 
-async fn has_lost_network(key: &str, origin: &ContainerOrigin) -> Result<bool, ContainerError> {
-    let Some((socket, _)) = key.rsplit_once(':') else { return Ok(false) };
+async fn has_lost_network(
+    id: &ServiceId,
+    origin: &ContainerOrigin,
+) -> Result<bool, ContainerError> {
+    let ServiceKind::Container(socket) = &id.kind else { return Ok(false) };
     let engine = Engine(socket.into());
     for name in &origin.networks {
         if engine.call(Method::GET, &format!("/networks/{name}")).await?.is_none() {
@@ -72,40 +77,23 @@ async fn has_lost_network(key: &str, origin: &ContainerOrigin) -> Result<bool, C
     Ok(false)
 }
 
-/// Judges a container that should run, but no longer exists. One that is not missed is forgotten.
-pub async fn judge_removal(facts: &Facts, key: &str) -> Result<Removal, String> {
-    let (memory, all) = (facts.services(), listing::all(facts, FRESH).await);
-    let origin = memory.get(key).expected.origin;
+/// For a container that should run, but no longer exists.
+pub async fn removal_facts(facts: &Facts, id: &ServiceId) -> Result<RemovalFacts, String> {
+    let (origin, all) =
+        (facts.services().get(id).expected.origin, listing::all(facts, FRESH).await);
+    let all = all.as_ref().as_ref()?;
     // The list may still have it.
-    let running = all.as_ref().as_ref()?.iter().filter(|it| it.details.runs() && it.key() != key);
-    let expected = keys("", None).into_iter().flat_map(|engine| {
-        let names = memory.that_should_run(&engine).into_iter();
-        names.map(move |name| memory.get(&format!("{engine}{name}")).expected.origin)
-    });
-    let (running, expected) =
-        (Vec::from_iter(running.map(|it| of(&it.details))), Vec::from_iter(expected));
-    let look = RemovalLook {
-        origin: &origin,
+    let running = all.iter().filter(|it| it.details.runs() && it.id() != *id);
+    Ok(RemovalFacts {
+        running: running.map(|it| of(&it.details)).collect(),
         files: state_of_files(&origin).await,
-        running: &running,
-        expected: &expected,
-        has_lost_network: has_lost_network(key, &origin)
-            .await
-            .map_err(|error| error.to_string())?,
-        is_reported: memory.ask(|it| it.is_missed_by_clients(key)),
-    };
-    let removal = look.judge(wall_clock());
-    match removal {
-        Removal::Retired => memory.record_removal(key),
-        Removal::Stopped | Removal::Lost => {
-            memory.expect(key, |it| it.origin.is_lost = removal == Removal::Lost);
-        }
-    }
-    Ok(removal)
+        has_lost_network: has_lost_network(id, &origin).await.map_err(|error| error.to_string())?,
+        command: command_for(&origin, all),
+    })
 }
 
 /// The command that creates a removed container again. It leaves all containers that exist as they are.
-pub fn command_for(origin: &ContainerOrigin, all: &Containers) -> Option<String> {
+fn command_for(origin: &ContainerOrigin, all: &Containers) -> Option<String> {
     let (up, (project, service)) = origin.command.as_ref().zip(origin.compose.as_ref())?;
     if all.iter().any(|it| it.details.project() == Some(project) && it.details.runs()) {
         Some(format!("{up} --no-recreate --no-deps {}", shlex::try_quote(service).ok()?))
@@ -145,7 +133,10 @@ mod tests {
         let (files, later) =
             (vec![file.path().display().to_string()], std::time::Duration::from_secs(9));
         let old = ContainerOrigin { files, ..ContainerOrigin::default() };
-        let new = ContainerOrigin { created: wall_clock().plus(later), ..old.clone() };
+        let new = ContainerOrigin {
+            created: crate::facts::service_memory::wall_clock().plus(later),
+            ..old.clone()
+        };
         assert_eq!(
             [state_of_files(&old).await, state_of_files(&new).await],
             [Files::Edited, Files::Same]

@@ -8,7 +8,10 @@ use crate::{
     facts::{Facts, processes::Process, service_memory::uptime},
     managers::systemd::journal,
 };
-use protocol_watch::life::{Ending, ServiceRun};
+use protocol_watch::{
+    ServiceId,
+    life::{Life, ServiceRun},
+};
 use serde::Deserialize;
 use std::time::Duration;
 
@@ -25,7 +28,7 @@ pub(crate) fn is_named_in(environment: &[String]) -> bool {
 /// For a container in the state "stopping".
 pub(super) fn record_stopping(facts: &Facts, details: &Details) {
     if let Some(unit) = details.label(UNIT) {
-        facts.services().update(unit, |history| history.was_stopped = Some(true));
+        facts.services().live(&ServiceId::unit(unit), Life::Stopping);
     }
 }
 
@@ -53,22 +56,22 @@ fn is_stop(command: &str, name: &str, id: &str) -> bool {
 }
 
 /// Reads the events of a unit that has failed, once for each run.
-pub(crate) async fn record_stop(facts: &Facts, unit: &str, run: &ServiceRun, down_for: Duration) {
+pub(crate) async fn record_stop(
+    facts: &Facts,
+    unit: &ServiceId,
+    run: ServiceRun,
+    down_for: Duration,
+) {
     if facts.services().get(unit).was_stopped.is_some() {
         return;
     }
     tokio::time::sleep(LOGGED_WITHIN.saturating_sub(down_for)).await;
     let matches = ["_UID=0", "PODMAN_EVENT=died", "PODMAN_EVENT=stop", "PODMAN_EVENT=remove"];
-    let was_stopped =
-        was_stopped(unit, journal::entries(&matches, uptime().saturating_sub(run.started)).await);
-    facts.services().update(unit, |history| {
-        if history.run().is_some_and(|latest| latest.id == run.id) {
-            history.was_stopped = history.was_stopped.max(Some(was_stopped == Some(true)));
-            if was_stopped.is_none() {
-                history.record_ending(Ending::Unheard);
-            }
-        }
-    });
+    let was_stopped = was_stopped(
+        &unit.name,
+        journal::entries(&matches, uptime().saturating_sub(run.started)).await,
+    );
+    facts.services().live(unit, Life::QuadletEnded { run: run.id, was_stopped });
 }
 
 #[derive(Default, Deserialize)]

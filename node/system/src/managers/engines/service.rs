@@ -14,7 +14,13 @@ use crate::{
 };
 use jiff::Timestamp;
 use node_disk::blocking::run_blocking;
-use protocol_watch::life::{End, Exit, Phase, Purpose, ServiceFacts, ServiceHistory, ServiceRun};
+use protocol_watch::{
+    life::{
+        ContainerRun, End, Exit, Life, OtherManager, Phase, Purpose, ServiceFacts, ServiceHistory,
+        ServiceRun,
+    },
+    looks::{ContainerState, ContainerStatus},
+};
 use std::time::Duration;
 
 /// A signal that was sent this long before the end of a container may have caused it.
@@ -24,12 +30,12 @@ const STOP_TAKES: Duration = Duration::from_secs(120);
 const ENDING_SIGNALS: [&str; 4] = ["2", "3", "9", "15"];
 const SIGNAL_ACTS_WITHIN_NANOS: i64 = 5_000_000_000;
 
-const MANAGERS: [(&str, &str); 5] = [
-    ("com.docker.swarm.task.id", "Swarm"),
-    ("io.kubernetes.pod.name", "Kubernetes"),
-    ("com.hashicorp.nomad.alloc_id", "Nomad"),
-    ("com.amazonaws.ecs.task-arn", "ECS"),
-    (quadlets::UNIT, "systemd"),
+const MANAGERS: [(&str, OtherManager); 5] = [
+    ("com.docker.swarm.task.id", OtherManager::Swarm),
+    ("io.kubernetes.pod.name", OtherManager::Kubernetes),
+    ("com.hashicorp.nomad.alloc_id", OtherManager::Nomad),
+    ("com.amazonaws.ecs.task-arn", OtherManager::Ecs),
+    (quadlets::UNIT, OtherManager::Systemd),
 ];
 
 pub fn age(at: Timestamp) -> Duration {
@@ -41,7 +47,7 @@ pub async fn record(
     facts: &Facts,
     container: &Container,
 ) -> Result<ServiceHistory, ContainerError> {
-    let (key, memory, details) = (container.key(), facts.services(), &container.details);
+    let (id, memory, details) = (container.id(), facts.services(), &container.details);
     let [started, finished] = details.state.times();
     let run = ServiceRun {
         id: started.to_string(),
@@ -51,7 +57,7 @@ pub async fn record(
             .restart_count
             .saturating_sub((details.state.status == "restarting").into()),
     };
-    let (known, mut clean_exits) = (memory.get(&key), 0);
+    let (known, mut clean_exits) = (memory.get(&id), 0);
     if let Some(last) = known.run().filter(|_| known.restarts_until(&run) > 0) {
         let events = events(container, last.id.parse().unwrap_or(started)).await;
         clean_exits = events.iter().filter(|event| event.exit_code() == Some(0)).count();
@@ -63,23 +69,30 @@ pub async fn record(
     if runs {
         container.follow_events();
         let members = move |proc: &_| members::around(proc, pid);
-        databases::record(facts, &key, container.ip(), members)
+        databases::record(facts, &id, container.ip(), members)
             .await
             .map_err(|why| container.error(why))?;
     }
-    let should_run = runs && is_server(facts, container, known.expected.should_run).await?;
-    let (id, origin) = (run.id.clone(), origin::refreshed(known.expected.origin, details).await);
-    let history = memory.update(&key, |history| {
-        history.record(run, clean_exits.try_into().unwrap_or(0), uptime());
-        history.was_seen_running |= runs;
-        if runs {
-            history.expected.origin = origin;
-            history.expected.should_run = should_run;
-        }
-        if details.state.status == "stopping" {
-            history.was_stopped = Some(true);
-        }
-    });
+    let run_id = run.id.clone();
+    let is_permanent = purpose_of(details, Exit::Error) == Purpose::Permanent;
+    let is_of_project = details.project().is_some()
+        && matches!(purpose_of(details, Exit::Signal), Purpose::Permanent | Purpose::Unclear);
+    let matters = runs && is_of_project && !is_permanent && !known.expected.should_run;
+    let seen = ContainerRun {
+        run,
+        clean_exits: clean_exits.try_into().unwrap_or(0),
+        is_stopping: details.state.status == "stopping",
+        origin: if runs {
+            Some(origin::refreshed(known.expected.origin, details).await)
+        } else {
+            None
+        },
+        is_permanent,
+        is_of_project,
+        listens: matters && listens(facts, container).await?,
+    };
+    memory.live(&id, Life::Container(seen.into()));
+    let history = memory.get(&id);
     if !container.has_ended() || history.was_stopped == Some(true) {
         return Ok(history);
     }
@@ -89,30 +102,50 @@ pub async fn record(
         true => (Some(false), false),
         false => requests(&events, by_user.is_some()),
     };
-    Ok(memory.update(&key, |history| {
-        if history.run().is_some_and(|run| run.id == id) {
-            history.was_stopped = history.was_stopped.max(was_stopped).max(by_user.map(|_| false));
-            // Podman sets this for any signal, also for a reload. So it must not make a check pass.
-            history.was_killed |= was_killed || by_user == Some(true);
-        }
-    }))
+    memory.live(&id, Life::ContainerEnded { run: run_id, was_stopped, was_killed, by_user });
+    Ok(memory.get(&id))
 }
 
-/// For a container that runs. Many services of Compose lack a restart policy, but a job listens on no port.
-async fn is_server(
+/// What the `container` probe needs to know.
+pub async fn status(
     facts: &Facts,
     container: &Container,
-    was_one: bool,
-) -> Result<bool, ContainerError> {
-    let (details, proc) = (&container.details, facts.places().proc.clone());
-    let is_of_project = details.project().is_some()
-        && matches!(purpose_of(details, Exit::Signal), Purpose::Permanent | Purpose::Unclear);
-    if purpose_of(details, Exit::Error) == Purpose::Permanent || (is_of_project && was_one) {
-        return Ok(true);
-    } else if !is_of_project {
-        return Ok(false);
-    }
-    let pid = details.state.pid;
+) -> Result<ContainerStatus, ContainerError> {
+    let (details, state) = (&container.details, &container.details.state);
+    let is_done =
+        container.has_ended() && state.exit_code == 0 && details.restart_policy() == "on-failure";
+    let health = state.health.as_ref();
+    let output = || health.into_iter().flat_map(|it| it.log.iter().flatten()).last();
+    Ok(ContainerStatus {
+        state: match (state.status.as_str(), health.map_or("", |it| &it.status)) {
+            ("running", "starting") => ContainerState::NotHealthyYet,
+            ("running", "unhealthy") => ContainerState::Unhealthy(
+                output().map(|it| it.output.trim().to_owned()).unwrap_or_default(),
+            ),
+            ("running", "healthy") => ContainerState::Healthy,
+            ("running", _) => ContainerState::Running,
+            ("restarting", _) => ContainerState::Restarting,
+            (word @ ("stopping" | "removing" | "initialized"), _) => {
+                ContainerState::Changing(word.to_owned())
+            }
+            _ if container.has_ended() => ContainerState::Ended,
+            ("paused", _) => ContainerState::Paused,
+            (word, _) => ContainerState::Other(word.to_owned()),
+        },
+        exit_code: state.exit_code,
+        is_out_of_memory: state.is_out_of_memory,
+        restart_count: details.restart_count,
+        is_restarted: container.is_restarted_by_engine() && !is_done,
+        start_error: details
+            .has_failed_start()
+            .then(|| state.start_error().unwrap_or_default().to_string()),
+        was_ended_by_engine: was_ended_by_engine(facts, container).await,
+        lost_network: container.lost_network(&facts.places().proc).await?,
+    })
+}
+
+async fn listens(facts: &Facts, container: &Container) -> Result<bool, ContainerError> {
+    let (pid, proc) = (container.details.state.pid, facts.places().proc.clone());
     let listens = run_blocking(move || {
         let ports = sockets::listeners(&proc.join(pid.to_string()));
         let inodes = Vec::from_iter(ports.iter().map(|(it, _)| it.inode));
@@ -124,7 +157,7 @@ async fn is_server(
 
 /// After its own crash, Docker stops all containers while it starts, and may then take that for a person's stop.
 /// No person can have asked, because it takes no orders until it is ready.
-pub async fn was_ended_by_engine(facts: &Facts, container: &Container) -> bool {
+async fn was_ended_by_engine(facts: &Facts, container: &Container) -> bool {
     let ended = uptime().saturating_sub(age(container.details.down_since()));
     container.has_ended()
         && container.details.is_always_restarted()
@@ -156,9 +189,7 @@ pub async fn record_removal(facts: &Facts, container: &Container) -> Result<(), 
     let events = container.events(before_end(started, Timestamp::now())).await?;
     let exit = events.iter().find_map(Event::exit_code).map(Exit::of_code);
     if exit == Some(Exit::Signal) && requests(&events, false) == (Some(false), false) {
-        facts.services().update(&container.key(), |history| {
-            history.vanished = history.was_stopped.is_none().then(uptime);
-        });
+        facts.services().live(&container.id(), Life::Vanished);
     }
     Ok(())
 }
@@ -339,7 +370,12 @@ mod tests {
             ("com.docker.compose.oneoff", "True", Exit::Signal, Purpose::Job),
             ("com.docker.compose.oneoff", "False", Exit::Signal, Purpose::Unclear),
             ("com.docker.compose.oneoff", "False", Exit::Error, Purpose::Job),
-            ("com.docker.swarm.task.id", "1", Exit::Signal, Purpose::ManagedBy("Swarm")),
+            (
+                "com.docker.swarm.task.id",
+                "1",
+                Exit::Signal,
+                Purpose::ManagedBy(OtherManager::Swarm),
+            ),
             ("PODMAN_SYSTEMD_UNIT", "podman-compose@shop.service", Exit::Signal, Purpose::Unclear),
         ] {
             let details = from_value(json!({ "Config": { "Labels": { label: value } } })).unwrap();

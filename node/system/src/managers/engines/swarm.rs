@@ -5,7 +5,7 @@ use super::{
     service::age,
 };
 use crate::facts::{Facts, Found, RECENT};
-use protocol_watch::{Health, SwarmTask, TaskState, judge_replicas};
+use protocol_watch::{SwarmTask, TaskState};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -42,12 +42,15 @@ pub async fn services(facts: &Facts) -> Found<SwarmServices> {
     facts.no_older_than(RECENT, collect).await
 }
 
-/// `None` if Swarm has no such service.
-pub async fn health_of(facts: &Facts, name: &str) -> Result<Option<Health>, ContainerError> {
+/// The wanted number of tasks, and all that it has. `None` if Swarm has no such service.
+pub async fn replicas_of(
+    facts: &Facts,
+    name: &str,
+) -> Result<Option<(u64, Vec<SwarmTask>)>, ContainerError> {
     let all = services(facts).await;
     let known = all.as_ref().as_ref().ok().and_then(|it| it.0.get(name));
     let Some((engine, (id, desired))) = docker().zip(known) else { return Ok(None) };
-    Ok(tasks_of(&engine, id).await?.map(|tasks| judge_replicas(*desired, &tasks)))
+    Ok(tasks_of(&engine, id).await?.map(|tasks| (*desired, tasks)))
 }
 
 async fn tasks_of(engine: &Engine, id: &str) -> Result<Option<Vec<SwarmTask>>, ContainerError> {

@@ -4,7 +4,10 @@
 //! signals show whether a job was queued when the unit ended. A job that does nothing, such as the `try-restart` of a
 //! unit that is down, never appears in them.
 
-use super::unit::{ActiveState, RunResult, UnitState};
+use super::{
+    ActiveState,
+    unit::{RunResult, UnitState},
+};
 use protocol_watch::life::Ending;
 use std::{collections::BTreeMap, time::Duration};
 

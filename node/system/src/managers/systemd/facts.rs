@@ -1,7 +1,10 @@
 //! Translates the properties of a unit into the facts that `protocol_watch::life` judges.
 
-use super::unit::{ActiveState, RunResult, UnitState};
-use protocol_watch::life::{End, Ending, Exit, Phase, Purpose, ServiceFacts};
+use super::{
+    ActiveState,
+    unit::{RunResult, UnitState},
+};
+use protocol_watch::life::{End, Ending, Exit, OtherManager, Phase, Purpose, ServiceFacts};
 use std::{path::Path, time::Duration};
 
 // The values of `ExecMainCode`; see waitid(2).
@@ -143,7 +146,7 @@ impl UnitState {
             || is_triggered
             || (!is_named && is_on_demand && !has_policy);
         if self.drop_in_paths.iter().any(|path| path.ends_with("/50-pacemaker.conf")) {
-            Purpose::ManagedBy("Pacemaker")
+            Purpose::ManagedBy(OtherManager::Pacemaker)
         } else if is_job {
             Purpose::Job
         } else if self.refuse_manual_start || self.has_ended_with(&self.restart_prevent_exit_status)
@@ -211,7 +214,7 @@ mod tests {
             ("ActiveState=activating SubState=auto-restart NRestarts=1", Starting),
             ("UnitFileState=disabled", Disabled),
             ("ExecMainCode=1 RestartPreventExitStatus=9", NoRestart),
-            ("DropInPaths=/run/a.service.d/50-pacemaker.conf", ManagedBy("Pacemaker")),
+            ("DropInPaths=/run/a.service.d/50-pacemaker.conf", ManagedBy(OtherManager::Pacemaker)),
             ("ActiveState=active FreezerState=frozen", Paused),
         ] {
             let text = format!("{killed} {differences}")

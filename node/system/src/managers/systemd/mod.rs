@@ -34,4 +34,5 @@ pub(super) mod users;
 
 pub use client::{JobKind, Systemd};
 pub use connection::Event;
-pub use unit::{ActiveState, UnitState};
+pub use protocol_watch::looks::ActiveState;
+pub use unit::UnitState;

@@ -1,10 +1,6 @@
 //! The other units that matter for the start of a unit.
 
-use super::{
-    client::Systemd,
-    error::SystemdError,
-    unit::{ActiveState, UnitState},
-};
+use super::{ActiveState, client::Systemd, error::SystemdError, unit::UnitState};
 use protocol_watch::{gate::Rival, life::Ending};
 
 #[derive(Default)]

@@ -1,11 +1,12 @@
 //! A unit together with its history, and what a step can do with it.
 
 use super::{
+    ActiveState,
     client::JobKind,
     error::SystemdError,
     facts::{EXITED, Surroundings},
     journal, left_down,
-    unit::{ActiveState, UnitState},
+    unit::UnitState,
 };
 use crate::{
     facts::{
@@ -18,18 +19,21 @@ use crate::{
     words::paths_in,
 };
 use node_disk::blocking::run_blocking;
-use protocol::document::{command::Command, service_step::ServiceAction};
+use protocol::document::command::Command;
 use protocol_watch::{
-    gate::Rival,
-    life::{Activity, Ending, Phase, Purpose, ServiceFacts, ServiceHistory, ServiceRun},
+    gate::{Rival, Wish},
+    life::{
+        Activity, Ending, Life, OtherManager, Phase, Purpose, ServiceFacts, ServiceHistory,
+        ServiceRun, UnitRole, UnitRun,
+    },
 };
 use serde::{Deserialize, Serialize};
 use std::{net::Ipv4Addr, sync::Arc, time::Duration};
 use tokio::time::sleep;
 
 /// These decide where PostgreSQL runs.
-const CLUSTER_MANAGERS: [(&str, &str); 2] =
-    [("patroni", "Patroni"), ("pg_autoctl", "pg_auto_failover")];
+const CLUSTER_MANAGERS: [(&str, OtherManager); 2] =
+    [("patroni", OtherManager::Patroni), ("pg_autoctl", OtherManager::PgAutoFailover)];
 
 /// systemd doesn't wait for these types of services, so their start succeeds with any configuration.
 const UNVERIFIED_TYPES: [&str; 3] = ["simple", "exec", "idle"];
@@ -42,62 +46,46 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// A longer job gets a supervisor, so that its step survives a restart of the agent.
 const SHORT_JOB: Duration = Duration::from_secs(2);
 
-/// Adds what a check has seen to the history of the unit.
+/// Tells the watcher what a check has seen of a unit, and returns its history.
 pub async fn record(facts: &Facts, state: &UnitState) -> Result<ServiceHistory, String> {
-    let (name, memory) = (&state.name, facts.services());
+    let (id, memory) = (&state.id(), facts.services());
     let run =
         ServiceRun { id: state.run_id(), started: state.started(), restarts: state.restarts() };
-    if run.id.is_empty() || !name.ends_with(".service") {
+    if run.id.is_empty() || !id.name.ends_with(".service") {
         left_down::record(facts, state).await?;
-        return Ok(memory.get(name));
+        return Ok(memory.get(id));
     }
-    let clean_exits = match memory.get(name).restarts_until(&run) {
+    let clean_exits = match memory.get(id).restarts_until(&run) {
         0 => 0,
-        restarts => journal::clean_exits(name, restarts).await,
+        restarts => journal::clean_exits(&id.name, restarts).await,
     };
-    let runs = state.is_active();
-    if runs {
-        let group = state.control_group.clone();
-        databases::record(facts, name, Some(Ipv4Addr::LOCALHOST.into()), move |_| {
-            members::in_cgroup(&group)
-        })
-        .await?;
+    let (is_active, group) = (state.is_active(), state.control_group.clone());
+    if is_active {
+        let members = move |_: &_| members::in_cgroup(&group);
+        databases::record(facts, id, Some(Ipv4Addr::LOCALHOST.into()), members).await?;
     }
-    let down_for = uptime().saturating_sub(state.state_change);
-    memory.update(name, |history| {
-        history.was_seen_running |= runs || has_run_since_last_look(history, state);
-        history.record(run.clone(), clean_exits, uptime());
-        if let Some(ending) =
-            state.ending.filter(|_| history.run().is_some_and(|it| it.id == run.id))
-        {
-            history.record_ending(ending);
-        }
-        history.was_enabled |= state.unit_file_state.starts_with("enabled");
+    let seen = UnitRun {
+        run: run.clone(),
+        clean_exits,
+        is_active,
+        active_enter: state.active_enter,
+        ending: state.ending,
+        is_enabled: state.unit_file_state.starts_with("enabled"),
         // A unit that stays active only changes its state for a reload.
-        if runs && !state.has_failed_reload() {
-            history.loaded = Some(state.state_change);
-        }
-    });
+        loaded: (is_active && !state.has_failed_reload()).then_some(state.state_change),
+        booted: if is_active && run.restarts > 0 { left_down::booted(facts).await? } else { None },
+    };
+    memory.live(id, Life::Unit(seen));
     left_down::record(facts, state).await?;
     if state.active_state == ActiveState::Failed {
-        data_space::record(facts, name, down_for).await?;
+        let down_for = uptime().saturating_sub(state.state_change);
+        data_space::record(facts, id, down_for).await?;
         // The main process of a quadlet passes the exit code of its container on.
         if state.exec_main_code == EXITED && quadlets::is_named_in(&state.environment) {
-            quadlets::record_stop(facts, name, &run, down_for).await;
+            quadlets::record_stop(facts, id, run, down_for).await;
         }
     }
-    Ok(memory.get(name))
-}
-
-/// Whether a known service has come up and crashed between two runs of its check, as in the first minute after a boot.
-fn has_run_since_last_look(history: &ServiceHistory, state: &UnitState) -> bool {
-    let is_new = |earlier: &ServiceRun| {
-        state.active_enter >= earlier.started
-            && (history.ending.is_none() || earlier.id != state.run_id())
-    };
-    state.ending == Some(Ending::ByItself)
-        && history.expected.program.is_some()
-        && history.run().is_some_and(is_new)
+    Ok(memory.get(id))
 }
 
 /// All that decides the state of a unit. The corpus has it as JSON.
@@ -201,7 +189,8 @@ impl UnitService {
             let found = CLUSTER_MANAGERS
                 .iter()
                 .find(|(program, _)| processes.iter().any(|one| one.is_called(program)));
-            facts.purpose = found.map_or(facts.purpose, |(_, manager)| Purpose::ManagedBy(manager));
+            facts.purpose =
+                found.map_or(facts.purpose, |(_, manager)| Purpose::ManagedBy(*manager));
         }
         if recording::is_on() {
             let (properties, history) = (serde_json::json!(*state), history.clone());
@@ -244,13 +233,13 @@ impl UnitService {
     }
 
     /// Starts it if it has ended, and restarts it otherwise.
-    pub async fn carry_out(&self, action: ServiceAction) -> Result<(), Unfinished> {
+    pub async fn carry_out(&self, wish: Wish) -> Result<(), Unfinished> {
         let (systemd, name) = (self.host.systemd(), &self.state.name);
         if systemd.has_socket() != Ok(true) {
-            return Err(Unfinished::Continues(self.command(action)));
+            return Err(Unfinished::Continues(self.command(wish)));
         }
         let queued = async {
-            let (ServiceAction::Start, Phase::Ended(end)) = (action, &self.facts.phase) else {
+            let (Wish::Start, Phase::Ended(end)) = (wish, &self.facts.phase) else {
                 return systemd.queue(JobKind::TryRestart, name).await;
             };
             if end.was_retried {
@@ -288,18 +277,18 @@ impl UnitService {
     }
 
     /// The same with `systemctl`.
-    pub fn command(&self, action: ServiceAction) -> Command {
+    pub fn command(&self, wish: Wish) -> Command {
         let alone = "--job-mode=ignore-requirements";
-        let script = match (action, &self.facts.phase) {
-            (ServiceAction::Start, Phase::Ended(end)) if end.was_retried => {
+        let script = match (wish, &self.facts.phase) {
+            (Wish::Start, Phase::Ended(end)) if end.was_retried => {
                 format!(
                     "systemctl reset-failed -- \"$0\"; systemctl start {alone} -- \"$0\" \"$@\""
                 )
             }
-            (ServiceAction::Start, Phase::Ended(_)) => {
+            (Wish::Start, Phase::Ended(_)) => {
                 format!("systemctl start {alone} -- \"$0\" \"$@\"")
             }
-            (ServiceAction::Start | ServiceAction::Restart, _) => {
+            _ => {
                 format!("systemctl try-restart {alone} -- \"$0\"")
             }
         };
@@ -307,22 +296,20 @@ impl UnitService {
         Command::Argv([&words[..], &self.companions].concat())
     }
 
-    /// Whether people would miss it, although no document names it. Many units of the system come and go.
-    pub fn is_application(&self, has_port: bool) -> bool {
+    /// For an active unit. `is_known` says that a recipe names it.
+    pub fn role(&self, is_known: bool, has_port: bool) -> UnitRole {
         let state = &self.state;
-        let is_own = state.is_custom() && self.facts.purpose == Purpose::Permanent;
-        self.facts.purpose != Purpose::Job
-            && state.unit_file_state == "enabled"
-            && (has_port || is_own)
-    }
-
-    /// Whether it is a lasting service that someone has started by hand.
-    pub fn is_started_by_hand(&self, has_port: bool) -> bool {
-        let is_own = self.state.is_custom() && self.facts.purpose == Purpose::Permanent;
-        matches!(self.facts.purpose, Purpose::Permanent | Purpose::Unclear)
-            && !self.state.starts_at_boot()
-            && self.state.triggered_by.is_empty()
-            && (is_own || (has_port && self.state.unit_file_state == "disabled"))
+        UnitRole {
+            purpose: self.facts.purpose,
+            is_known,
+            is_custom: state.is_custom(),
+            file_state: state.unit_file_state.clone(),
+            starts_at_boot: state.starts_at_boot(),
+            is_on_demand: !state.triggered_by.is_empty(),
+            has_port,
+            has_guests: state.delegate || state.spares_children(),
+            program: self.program(),
+        }
     }
 
     /// The file that it starts.
@@ -332,9 +319,7 @@ impl UnitService {
 
     /// Remembers that a step has started it.
     pub fn record_start(&self) {
-        self.host
-            .services()
-            .update(&self.state.name, |history| history.started_by_step = Some(uptime()));
+        self.host.services().live(&self.state.id(), Life::StartedByStep);
     }
 
     /// Whether it has survived the start that has just succeeded.

@@ -1,6 +1,6 @@
 //! The properties of a unit; see org.freedesktop.systemd1(5). One that its type or version lacks has its default.
 
-use protocol_watch::life::Ending;
+use protocol_watch::{ServiceId, life::Ending, looks::ActiveState};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::time::Duration;
@@ -112,22 +112,6 @@ pub struct UnitState {
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum ActiveState {
-    Active,
-    Reloading,
-    Refreshing,
-    Activating,
-    Deactivating,
-    Maintenance,
-    Inactive,
-    Failed,
-    #[default]
-    #[serde(other)]
-    Unknown,
-}
-
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
 pub(super) enum RunResult {
     #[default]
     Success,
@@ -147,6 +131,10 @@ pub struct UnitCommand {
 }
 
 impl UnitState {
+    pub fn id(&self) -> ServiceId {
+        ServiceId::unit(&self.name)
+    }
+
     pub fn summary(&self) -> Unit {
         Unit {
             name: self.name.clone(),

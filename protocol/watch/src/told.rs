@@ -1,6 +1,6 @@
-//! Remembers the reported causes of the failures of this host.
+//! The causes that people were told. An approval refers to them, also after a restart of the agent.
 
-use crate::investigation::Explanation;
+use crate::Explanation;
 use protocol_changes::{Basis, Diagnosis};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -11,32 +11,36 @@ const CAUSES_MAX: usize = 200;
 /// Stored on the host as JSON, so a new field needs a default.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Incidents {
+pub struct Told {
     /// By the number of the incident.
     explanations: BTreeMap<u64, Explanation>,
     /// The best findings of each incident, with their weight.
     causes: BTreeMap<u64, ((bool, bool), Diagnosis)>,
-    #[serde(skip)]
-    pub(super) is_changed: bool,
 }
 
-impl Incidents {
-    pub(super) fn explanation(&self, incident: u64) -> Option<Explanation> {
+impl Told {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.explanations.is_empty()
+    }
+
+    pub fn explanation(&self, incident: u64) -> Option<Explanation> {
         self.explanations.get(&incident).cloned()
     }
 
-    /// What an incident keeps after its end. The latest findings may be those of a host that was just repaired.
-    pub(super) fn cause(&self, incident: u64) -> Option<Diagnosis> {
+    /// An incident keeps these after its end. The latest findings may be those of a host that was just repaired.
+    pub fn cause(&self, incident: u64) -> Option<Diagnosis> {
         self.causes.get(&incident).map(|it| it.1.clone())
     }
 
     /// Its undo has helped, so no other findings can replace these.
-    pub(super) fn confirm(&mut self, incident: u64, diagnosis: Diagnosis) {
-        self.causes.insert(incident, ((true, true), diagnosis));
-        self.is_changed = true;
+    pub(crate) fn confirm(&mut self, incident: u64) {
+        if let Some(latest) = self.explanation(incident).filter(|it| !it.undo.is_empty()) {
+            self.causes.insert(incident, ((true, true), latest.diagnosis));
+        }
     }
 
-    pub(super) fn explain(&mut self, incident: u64, explanation: &Explanation) {
+    /// Returns whether it is news.
+    pub(crate) fn explain(&mut self, incident: u64, explanation: &Explanation) -> bool {
         let new = &explanation.diagnosis;
         let weight = (explanation.basis == Basis::Proof, !new.differences.is_empty());
         // Among equals, the first one is that of the outage, and not that of its repair.
@@ -49,11 +53,13 @@ impl Incidents {
         if self.causes.len() > CAUSES_MAX {
             self.causes.pop_first();
         }
-        let known = self.explanations.insert(incident, explanation.clone());
-        self.is_changed |= known.is_none_or(|known| known.diagnosis != explanation.diagnosis);
+        // Only the diagnosis is redacted.
+        let kept = Explanation { symptoms: String::new(), ..explanation.clone() };
+        let known = self.explanations.insert(incident, kept);
         if self.explanations.len() > INCIDENTS_MAX {
             self.explanations.pop_first();
         }
+        known.is_none_or(|known| known.diagnosis != explanation.diagnosis)
     }
 }
 
@@ -71,7 +77,7 @@ mod tests {
 
     #[test]
     fn incident_keeps_its_cause_when_the_repaired_host_is_searched_again() {
-        let (mut incidents, by_time) = (Incidents::default(), Basis::Time(Default::default()));
+        let (mut told, by_time) = (Told::default(), Basis::Time(Default::default()));
         for one in [
             found(by_time, "maybe the edit", &["shop.conf"]),
             found(Basis::Proof, "port 8001", &["shop.conf"]),
@@ -80,14 +86,16 @@ mod tests {
             found(by_time, "an innocent edit", &["blog.conf"]),
             found(Basis::Nothing, "no recent change", &[]),
         ] {
-            incidents.explain(7, &one);
+            told.explain(7, &one);
         }
-        let stored = serde_json::to_string(&incidents).unwrap();
-        let mut incidents: Incidents = serde_json::from_str(&stored).unwrap();
-        assert_eq!(incidents.cause(7).unwrap().cause, "port 8001 refuses");
-        assert_eq!(incidents.explanation(7).unwrap().diagnosis.cause, "no recent change");
-        incidents.confirm(7, found(by_time, "the undone edit", &["wiki.conf"]).diagnosis);
-        incidents.explain(7, &found(Basis::Proof, "the way back", &["wiki.conf again"]));
-        assert_eq!(incidents.cause(7).unwrap().cause, "the undone edit");
+        let stored = serde_json::to_string(&told).unwrap();
+        let mut told: Told = serde_json::from_str(&stored).unwrap();
+        assert_eq!(told.cause(7).unwrap().cause, "port 8001 refuses");
+        assert_eq!(told.explanation(7).unwrap().diagnosis.cause, "no recent change");
+        let undo = vec![serde_json::from_str(r#"{ "path": "/etc/wiki.conf" }"#).unwrap()];
+        told.explain(7, &Explanation { undo, ..found(by_time, "the undone edit", &["wiki.conf"]) });
+        told.confirm(7);
+        told.explain(7, &found(Basis::Proof, "the way back", &["wiki.conf again"]));
+        assert_eq!(told.cause(7).unwrap().cause, "the undone edit");
     }
 }

@@ -1,0 +1,81 @@
+//! What the search for the cause of a failure has found.
+
+use crate::{ReasonToAsk, RestartFindings};
+use protocol_changes::{Basis, Diagnosis, Undo};
+use protocol_types::{
+    report::{Server, SharedCause},
+    shared_change::{EditId, Packages},
+    time::Timestamp,
+};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// Stored on the host as JSON, so a new field needs a default.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Explanation {
+    pub diagnosis: Diagnosis,
+    pub undo: Vec<Undo>,
+    /// The path of the undo that is tried alone, before the others.
+    pub first: Option<String>,
+    /// The service of the check, and then those that it uses.
+    pub involved: Vec<String>,
+    /// Whether `undo` is only one change, of settings. Release 0.3.0 has offered more.
+    pub is_careful: bool,
+    /// The change as other hosts know it.
+    pub edit: Option<EditId>,
+    pub packages: Packages,
+    pub shared_cause: Option<SharedCause>,
+    /// The other host, and the port there, that an error names.
+    pub server: Option<Server>,
+    /// The servers on other hosts that the involved services use.
+    pub servers: BTreeSet<Server>,
+    pub basis: Basis,
+    pub hidden_at: Option<Timestamp>,
+    /// The part of the cause that says what the services wait for and log.
+    pub symptoms: String,
+    pub restart: Option<RestartFindings>,
+    /// The file from before the boot over which the start stumbles.
+    pub leftover: Option<String>,
+    /// Whether `undo` only restores the text of settings.
+    pub is_plain_edit: bool,
+    /// A backend on another host is about to offer the undo.
+    pub awaits_backend: bool,
+    /// When the check has last passed, and when it has first failed.
+    pub times: (Timestamp, Timestamp),
+}
+
+impl Explanation {
+    /// Whether the check has never passed, and nothing explains that. Another host may then show how it works.
+    pub fn needs_comparison(&self) -> bool {
+        self.times.0 == self.times.1
+            && self.basis == Basis::Nothing
+            && self.undo.is_empty()
+            && !self.involved.is_empty()
+    }
+
+    /// Without proof on this host, a later event on one of its servers takes the place of the cause.
+    pub fn with_event_of(mut self, server: Server, event: &str, awaits_backend: bool) -> Self {
+        let reason_to_ask = Some(ReasonToAsk::Backend(server.host.clone()));
+        self.restart = self.restart.map(|it| RestartFindings { reason_to_ask, ..it });
+        // Without the port, it may be about any service there.
+        if server.port.is_none() && !self.undo.is_empty() {
+            self.diagnosis.cause = format!("{event}; here, {}", self.diagnosis.cause);
+            return self;
+        }
+        let joint = if self.symptoms.is_empty() { "" } else { "; " };
+        let cause = format!("{event}{joint}{}", self.symptoms);
+        Self {
+            diagnosis: Diagnosis { cause, ..Diagnosis::default() },
+            undo: Vec::new(),
+            edit: None,
+            is_plain_edit: false,
+            packages: Packages::new(),
+            shared_cause: Some(SharedCause::Service(server.host.clone())),
+            server: Some(server),
+            basis: Basis::Proof,
+            awaits_backend,
+            ..self
+        }
+    }
+}

@@ -1,0 +1,206 @@
+//! The inputs and the outputs of the watcher.
+//!
+//! The corpus has the inputs as JSON, so a new field needs a default.
+
+use crate::{
+    Client, Explanation, Finding, ReasonToAsk, Sample, ServiceId, Step,
+    gate::{Question, Wish},
+    life::Life,
+    looks::Look,
+};
+use protocol_changes::{Service as Files, Undo};
+use protocol_types::{id::Name, time::Timestamp};
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub enum Input {
+    /// The agent has started, with the stored state.
+    Started {
+        has_booted: bool,
+    },
+    Lived {
+        id: ServiceId,
+        life: Life,
+    },
+    /// A scan has found the files, ports and dependencies of a service. `None` if it has not run for long.
+    Recorded {
+        name: String,
+        files: Option<Box<Files>>,
+    },
+    Sampled {
+        check: Name,
+        id: ServiceId,
+        sample: Sample,
+    },
+    Looked {
+        check: Name,
+        id: ServiceId,
+        look: Box<Look>,
+    },
+    /// A regular run of a check about a service or a disk has ended.
+    Checked {
+        check: Name,
+        result: Box<CheckResult>,
+    },
+    /// The answer to [`Ask::Cause`].
+    Searched {
+        check: Name,
+        outcome: Searched,
+    },
+    /// People get these findings. Their diagnosis is redacted.
+    Told {
+        incident: u64,
+        found: Box<Explanation>,
+    },
+    /// A step is about to act. It comes again with each fact that the watcher asks for.
+    Wished {
+        id: ServiceId,
+        step: Box<Step>,
+    },
+    /// The start program of this check begins or ends.
+    Launching {
+        check: Name,
+        has_ended: bool,
+    },
+    /// An undo for this check has loaded its files, or a step has restarted a service for it.
+    Repaired {
+        check: Name,
+    },
+    /// An approved start has failed. The findings behind its question lack that error.
+    StartFailed {
+        check: Name,
+    },
+    /// An undo has helped this check. Root's own undo has no incident.
+    Cured {
+        check: Name,
+        incident: Option<u64>,
+    },
+    UndoFailed {
+        undo: Vec<Undo>,
+    },
+    /// This service has loaded a change since a check on another host last passed.
+    Blamed {
+        service: String,
+        client: Client,
+        host: String,
+        passed_at: Timestamp,
+    },
+    /// The state of such a client, for the check of the service.
+    Heard {
+        check: Name,
+        client: Client,
+        fails: bool,
+    },
+    /// The latest incident about it that an operator has closed. The state at that time is intended.
+    Closed {
+        id: ServiceId,
+        incident: u64,
+    },
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Output {
+    Finding(Box<Finding>),
+    Ask(Ask),
+    Act(Act),
+    /// The state must be on the disk soon.
+    Store,
+}
+
+/// What the watcher needs to know next.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Ask {
+    /// Whether the processes of the sampled service still work.
+    Activity,
+    /// Whether the sampled daemon has a socket in the network.
+    Peers,
+    /// The finding follows the answer.
+    Cause,
+    /// For the evidence of a step.
+    Fact(Question),
+    /// These checks should run now.
+    Checks(Vec<Name>),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Act {
+    Repair(Wish),
+    /// Its suspended processes may go on, which loses nothing.
+    Continue,
+    /// The step leaves its service alone, and a person decides.
+    Decline(ReasonToAsk),
+    /// Its manager restarts it each time, so no incident tells people. The text follows the name of the service.
+    WarnOfCrashes {
+        service: String,
+        text: String,
+    },
+    /// The message of this incident had no cause.
+    TellCause {
+        incident: u64,
+        text: String,
+    },
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub enum Searched {
+    /// `was_slow` says that the search has outlasted a run of the check.
+    Found {
+        found: Box<Explanation>,
+        was_slow: bool,
+    },
+    GoesOn,
+    Failed,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CheckKind {
+    /// It is no item of a rule, or not about a service. Its results are never changed.
+    #[default]
+    Written,
+    /// It asks the manager of the service.
+    State,
+    /// It asks the service.
+    Probe,
+    /// It compares the service with its good state, and can find it frozen.
+    Listener,
+    Program,
+    Work,
+    Site,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct CheckResult {
+    pub kind: CheckKind,
+    pub finding: Finding,
+    /// Its unit runs, and listens on no port. The host only looks during an incident.
+    #[serde(default)]
+    pub has_no_port: bool,
+    #[serde(default)]
+    pub target: Target,
+    #[serde(default)]
+    pub mesh: MeshFacts,
+}
+
+/// What a probe asks, whether a user has written it or not.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Target {
+    #[default]
+    Other,
+    Engine,
+    Site,
+}
+
+/// What the mesh knows about a check and its host.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct MeshFacts {
+    /// The open incident about the check.
+    pub incident: Option<u64>,
+    /// When that was opened, if it is about a failure.
+    pub failure_opened_at: Option<Timestamp>,
+    pub has_attempts: bool,
+    /// The reported verdict is `fail`.
+    pub is_reported: bool,
+    pub has_peers: bool,
+    pub is_paused: bool,
+}
