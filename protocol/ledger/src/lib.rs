@@ -46,6 +46,7 @@ mod former_members;
 pub mod gossip_core;
 mod guards;
 pub mod history_size;
+pub mod hold_back;
 mod host_names;
 mod host_table;
 pub mod ignored;

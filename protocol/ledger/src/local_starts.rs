@@ -112,7 +112,7 @@ impl Ledger {
             other => other?,
         }
         let mut rules =
-            repair_rules::rules().filter(|rule| !RULES_OF_THE_MAJORITY.contains(&rule.name));
+            repair_rules::RULES.iter().filter(|rule| !RULES_OF_THE_MAJORITY.contains(&rule.name));
         rules.try_for_each(|rule| rule.permits(self, &incident, at))?;
         Ok(Some(incident))
     }

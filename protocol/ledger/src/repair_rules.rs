@@ -17,11 +17,7 @@ use protocol_documents::{Effect, Mode, Repeat};
 use protocol_formats::documents::marked_repeat;
 use protocol_records::Trigger;
 use protocol_types::{
-    id::{Labels, PeerId},
-    incident_state::IncidentState,
-    outcome::Part,
-    refusal::Refusal,
-    time::Timestamp,
+    incident_state::IncidentState, outcome::Part, refusal::Refusal, time::Timestamp,
 };
 use std::time::Duration;
 
@@ -59,21 +55,13 @@ impl Rule {
     }
 }
 
-/// It is not in [`RULES`], whose length is part of the public interface.
-const PAUSE: Rule = Rule::to_begin("pause", crate::pauses::rules::not_paused);
-
 /// Every rule, in evaluation order.
-pub fn rules() -> impl Iterator<Item = Rule> {
-    let (by_operators, others) = RULES.split_at(4);
-    by_operators.iter().copied().chain([PAUSE]).chain(others.iter().copied())
-}
-
-/// The rules of all formats.
-pub const RULES: [Rule; 19] = [
-    Rule::always("freeze", not_frozen),
+pub const RULES: [Rule; 20] = [
+    Rule::always("freeze", |ledger, _, _| ledger.check_not_frozen()),
     Rule::always("storm brake", storm_brake_off),
     Rule::to_begin("shadow", shadowed),
     Rule::always("maintenance", under_maintenance),
+    Rule::to_begin("pause", crate::pauses::rules::not_paused),
     Rule::to_begin("service hours", in_service_hours),
     Rule::always("settling", settled),
     Rule::always("attempt under way", no_attempt_running),
@@ -100,7 +88,7 @@ pub(crate) fn check_all(
     if incident.plan.is_none() {
         return Err(Refusal::NoRunbook);
     }
-    rules().try_for_each(|rule| rule.permits(ledger, incident, at))
+    RULES.iter().try_for_each(|rule| rule.permits(ledger, incident, at))
 }
 
 /// Checks whether people may be notified now of a problem that no runbook covers, or whose repair
@@ -121,7 +109,7 @@ pub fn may_notify(ledger: &Ledger, incident: &Incident, at: Timestamp) -> Result
         return under_maintenance(ledger, incident, at);
     };
     let hosts = ledger.roster().hosts().filter(|(_, host)| check.selector.fits(&host.labels));
-    let windows = hosts.map(|(peer, host)| active_maintenance(ledger, (peer, &host.labels), at));
+    let windows = hosts.map(|(peer, host)| ledger.maintenance((peer, &host.labels), at));
     // `None` if a host is not under maintenance.
     let windows: Option<Vec<Refusal>> = windows.collect();
     match windows
@@ -129,13 +117,6 @@ pub fn may_notify(ledger: &Ledger, incident: &Incident, at: Timestamp) -> Result
         .or_else(|| ledger.silenced(incident, at))
     {
         Some(refusal) => Err(refusal),
-        None => Ok(()),
-    }
-}
-
-fn not_frozen(ledger: &Ledger, _incident: &Incident, _at: Timestamp) -> Result<(), Refusal> {
-    match ledger.frozen() {
-        Some(freeze) => Err(Refusal::Frozen { since: freeze.since, reason: freeze.reason.clone() }),
         None => Ok(()),
     }
 }
@@ -196,37 +177,13 @@ fn needed(_ledger: &Ledger, incident: &Incident, at: Timestamp) -> Result<(), Re
     }
 }
 
-/// The active maintenance for a peer with these labels, if there is one.
-pub(crate) fn active_maintenance(
-    ledger: &Ledger,
-    (peer, labels): (PeerId, &Labels),
-    at: Timestamp,
-) -> Option<Refusal> {
-    let started = ledger.windows.iter().find_map(|(name, window)| {
-        let covers = window.since <= at && at < window.until && window.is_for(peer, labels);
-        covers.then(|| (name.clone(), window.until, window.reason.clone()))
-    });
-    let (name, until, reason) = started.or_else(|| {
-        ledger.documents().maintenances().filter(|window| window.selector.fits(labels)).find_map(
-            |window| {
-                Some((
-                    window.name.clone(),
-                    protocol_formats::schedules::covers(&window.schedule, at, ledger.format())?,
-                    window.reason.clone(),
-                ))
-            },
-        )
-    })?;
-    Some(Refusal::Maintenance { name, until, reason })
-}
-
 fn under_maintenance(ledger: &Ledger, incident: &Incident, at: Timestamp) -> Result<(), Refusal> {
     let targets =
         [Some(incident.peer), incident.next_step().and_then(|step| step.level.as_ref()?.target)];
     for member in
         targets.into_iter().flatten().filter_map(|peer| ledger.roster().current_or_former(peer))
     {
-        if let Some(refusal) = active_maintenance(ledger, (member.info().id, &member.labels), at) {
+        if let Some(refusal) = ledger.maintenance((member.info().id, &member.labels), at) {
             return Err(refusal);
         }
     }

@@ -11,22 +11,12 @@
 //!   of the change to format 6. So explanations and statistics hold only if [`Ledger::whole`] is `Some`.
 
 use crate::{
-    Ledger, MaintenanceWindow, Token,
-    agentless_hosts::AgentlessHosts,
-    alert_silences::StoredSilence,
-    incident::Incident,
-    jobs::JobStore,
-    proposals::OpenProposal,
-    repair_rules::{self, active_maintenance},
-    storm_brake::Brake,
-    stream_offsets::Streams,
+    Ledger, MaintenanceWindow, Token, agentless_hosts::AgentlessHosts,
+    alert_silences::StoredSilence, incident::Incident, jobs::JobStore, proposals::OpenProposal,
+    repair_rules, storm_brake::Brake, stream_offsets::Streams,
 };
 use protocol_records::token::TokenId;
-use protocol_types::{
-    id::{Labels, Name, PeerId},
-    refusal::Refusal,
-    time::Timestamp,
-};
+use protocol_types::{id::Name, refusal::Refusal, time::Timestamp};
 use std::collections::BTreeMap;
 
 /// A ledger that is not a slice.
@@ -58,11 +48,6 @@ impl<'a> WholeLedger<'a> {
     /// The maintenance windows that operators started, including expired ones.
     pub const fn windows(self) -> &'a BTreeMap<Name, MaintenanceWindow> {
         &self.0.windows
-    }
-
-    /// The active maintenance for a peer with these labels, if there is one.
-    pub fn maintenance(self, host: (PeerId, &Labels), at: Timestamp) -> Option<Refusal> {
-        active_maintenance(self.0, host, at)
     }
 
     /// The tokens that allow peers to join.

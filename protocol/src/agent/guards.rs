@@ -10,10 +10,11 @@ use super::{
 use crate::{
     document::spec::guard::Guard,
     ledger::{
+        hold_back::HoldBack,
         incident::NotificationKind,
         package_holds::{HOLD_LASTS, PackageHold, rules::review_of},
     },
-    record::{pause::PauseSource, updates::HoldStage},
+    record::updates::HoldStage,
     types::{id::PeerId, rendezvous_hash, time::Now},
 };
 use std::{cmp::Reverse, time::Duration};
@@ -57,11 +58,11 @@ impl Agent {
     /// Whether a person has held the repairs of this host within this time. A lockout may then be a quarantine.
     pub fn is_held_by_person(&self, now: Now, within: Duration) -> bool {
         let (me, at) = (self.info().id, self.log_now(now));
-        let mut pauses =
-            self.pauses_of(me, now).into_iter().chain(self.context.ended_pauses(me, at));
-        pauses.any(|(pause, end)| pause.source != PauseSource::Apt && at.since(end) <= within)
-            || self.ledger().frozen().is_some()
-            || self.ledger().is_under_maintenance(me, at)
+        let ended = self.context.ended_pauses(me, at).filter(|(_, end)| at.since(*end) <= within);
+        self.hold_backs(now)
+            .into_iter()
+            .chain(ended.map(HoldBack::of_pause))
+            .any(HoldBack::is_by_person)
     }
 
     /// The other hosts, in the order in which they are asked whether they reach this one.

@@ -39,11 +39,6 @@ pub fn may_heal(agent: &Agent) -> bool {
     agent.context.signed_settings().is_none_or(|it| !it.ask_before_healing)
 }
 
-/// A step that has waited asks this again before it acts.
-pub fn is_free_to_act(agent: &Agent, now: Now) -> bool {
-    agent.ledger().frozen().is_none() && agent.pauses_of(agent.info().id, now).is_empty()
-}
-
 /// For crashes that no incident has seen, because the manager was faster. `summary` follows the name of the service.
 pub fn warn_of_crashes(agent: &mut Agent, now: Now, service: &str, summary: &str) {
     let host = &agent.context.info.name;

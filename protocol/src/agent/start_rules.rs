@@ -67,10 +67,7 @@ pub(super) fn may_run(
     if context.clock.now(now) > attempt.start_by {
         return Err(Refusal::TooLate { start_by: attempt.start_by });
     }
-    if let Some(freeze) = context.ledger.frozen() {
-        let (since, reason) = (freeze.since, freeze.reason.clone());
-        return Err(Refusal::Frozen { since, reason });
-    }
+    context.ledger.check_not_frozen()?;
     context.check_one_epoch()?;
     // The storm brake may have been engaged since the step was assigned.
     // A worker with a slice leaves this to the voters, which confirm each step.

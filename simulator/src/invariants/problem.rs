@@ -87,13 +87,7 @@ pub(super) fn is_under_maintenance(world: &dyn Observed, problem: &Problem) -> b
     let ledger = world.truth();
     let covers = |peer: PeerId| {
         let member = ledger.roster().member(peer);
-        member.is_some_and(|it| {
-            ledger
-                .whole()
-                .expect("not a slice")
-                .maintenance((peer, &it.labels), world.now())
-                .is_some()
-        })
+        member.is_some_and(|it| ledger.maintenance((peer, &it.labels), world.now()).is_some())
     };
     match problem {
         Problem::Check(peer, _) | Problem::Silence(peer) => covers(*peer),

@@ -34,10 +34,7 @@ impl Ledger {
         if at > attempt.start_by {
             return Err(Refusal::TooLate { start_by: attempt.start_by });
         }
-        if let Some(freeze) = self.frozen() {
-            let (since, reason) = (freeze.since, freeze.reason.clone());
-            return Err(Refusal::Frozen { since, reason });
-        }
+        self.check_not_frozen()?;
         self.check_brake(incident)?;
         Ok(attempt)
     }

@@ -158,9 +158,7 @@ pub(crate) fn draft_beside_others(
             if member.status() != MemberStatus::Running && !is_overdue {
                 return Err(Refusal::PeerNotRunning);
             }
-            if let Some(refusal) =
-                repair_rules::active_maintenance(ledger, (peer, &member.labels), context.at)
-            {
+            if let Some(refusal) = ledger.maintenance((peer, &member.labels), context.at) {
                 return Err(refusal);
             }
             ledger.check_not_replaced(peer, context.at)?;

@@ -245,9 +245,8 @@ fn report_lost_voter(
     }
     let since = silence.map_or(member.since, |incident| incident.trigger.since());
     let trigger = Trigger::VoterLost { store_failed: false, since };
-    let (host, at) = ((peer, &member.labels), context.clock.now(now));
     if context.ledger.incidents.can_open(peer, &trigger).is_ok()
-        && context.ledger.whole().is_some_and(|whole| whole.maintenance(host, at).is_none())
+        && !context.ledger.is_muted(peer, context.clock.now(now))
     {
         let record = Record::Opened { peer, trigger };
         proposals.propose(context, now, Proposal::OpenVoter(peer), record, out);

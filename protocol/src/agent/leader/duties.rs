@@ -192,9 +192,8 @@ fn miss_stopped_hosts(
         let Some(member) = member.filter(|member| member.is_overdue(at)) else { continue };
         let (kind, since) = (Silence::Silent, member.since);
         let trigger = Trigger::Silent { kind, since, witnesses: Vec::new() };
-        let host = (peer, &member.labels);
         if context.ledger.incidents.can_open(peer, &trigger).is_ok()
-            && context.ledger.whole().is_some_and(|whole| whole.maintenance(host, at).is_none())
+            && !context.ledger.is_muted(peer, at)
             && !context.is_being_replaced(peer, now)
         {
             let record = Record::Opened { peer, trigger };

@@ -75,9 +75,7 @@ impl Agent {
         for one in risks.iter().filter(is_news).take(room) {
             let Some(member) = context.ledger.roster().member(one.peer) else { continue };
             let people = recipients(context, &member.labels, one.risk.is_near);
-            let (host, at) = ((one.peer, &member.labels), context.clock.now(now));
-            let is_muted =
-                context.ledger.whole().is_some_and(|it| it.maintenance(host, at).is_some());
+            let is_muted = context.ledger.is_muted(one.peer, context.clock.now(now));
             if !people.0.is_empty() && !is_muted {
                 news.entry(people).or_default().push(one);
             }

@@ -5,7 +5,7 @@ pub(crate) mod state;
 
 use super::{Agent, Output, PendingFact, context::AgentContext};
 use crate::{
-    ledger::{incident::Incident, pauses::rules::paused_at},
+    ledger::{hold_back::HoldBack, incident::Incident, pauses::rules::paused_at},
     record::{
         Record,
         pause::{Pause, PauseSource},
@@ -66,6 +66,13 @@ impl Agent {
         } else {
             self.context.ledger.pauses_of(peer, self.log_now(now)).collect()
         }
+    }
+
+    /// What holds back the repairs of this host. The log may lack its latest pause, or the end of one.
+    pub fn hold_backs(&self, now: Now) -> Vec<HoldBack> {
+        let logged = self.context.ledger.hold_backs(self.context.info.id, self.log_now(now));
+        let own = self.context.own_pauses(now).map(HoldBack::of_pause);
+        logged.filter(|it| !matches!(it, HoldBack::Pause { .. })).chain(own).collect()
     }
 
     /// Sends changes to the log, and runs the checks when a pause ends. Their results may be from

@@ -21,7 +21,6 @@ use crate::{
     trigger::description::shortened,
     types::{
         id::{Name, PeerId},
-        member::Member,
         time::{Now, Timestamp},
     },
 };
@@ -178,13 +177,8 @@ impl AgentContext {
     fn reachable_group(&self, at: Timestamp) -> Vec<PeerId> {
         let is_heard =
             |peer: PeerId| peer == self.info.id || self.view.is_alive(peer) == Some(true);
-        let works = |peer: PeerId, member: &Member| {
-            self.ledger
-                .whole()
-                .is_none_or(|whole| whole.maintenance((peer, &member.labels), at).is_none())
-        };
         let members = self.gossiping_members().into_iter();
-        let group = members.filter(|(peer, member)| is_heard(*peer) && works(*peer, member));
+        let group = members.filter(|(peer, _)| is_heard(*peer) && !self.ledger.is_muted(*peer, at));
         group.map(|(peer, _)| peer).collect()
     }
 

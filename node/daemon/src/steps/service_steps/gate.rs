@@ -8,7 +8,7 @@ use crate::{
 use node_changes::unloaded_edit;
 use node_system::services::{Target, healing::Running, uptime};
 use protocol::{
-    agent::service_steps::{is_free_to_act, may_heal},
+    agent::service_steps::may_heal,
     document::Probe,
     types::healing::{RepairClaim, RepairKind},
 };
@@ -184,7 +184,7 @@ impl Repair<'_> {
         let now = self.daemon.now();
         Ok(LastLook {
             is_same_run: target.runs() && target.history().run() == before.history().run(),
-            is_free_to_act: is_free_to_act(&self.daemon.agent(), now),
+            is_free_to_act: self.daemon.agent().hold_backs(now).is_empty(),
             recovery,
         })
     }
