@@ -12,9 +12,9 @@
 pub mod access;
 pub mod audit;
 pub mod client;
+pub mod concern;
 pub mod exit_code;
 mod failures;
-pub mod finding;
 pub mod forward_error;
 pub mod host_requests;
 pub mod job_socket;

@@ -9,7 +9,7 @@ use super::{
 use crate::doctor::{addresses, bundle, files};
 use node_api::{
     Exit, Failure, Request,
-    finding::{Area, Finding, Level, edit},
+    concern::{Area, Concern, Level, edit},
     views::{envelope::SCHEMA, risks::RisksView},
 };
 use node_disk::durable_file::{PRIVATE, write_durably};
@@ -63,7 +63,7 @@ pub(super) fn run(session: &Session, options: &DoctorOptions) -> Result<u8, Fail
     Ok(if has_problem { Exit::Degraded } else { Exit::Done }.code())
 }
 
-fn examine(session: &Session) -> Result<Vec<Finding>, Failure> {
+fn examine(session: &Session) -> Result<Vec<Concern>, Failure> {
     if session.is_remote() {
         format::message(
             "asking the hosts; run this command on one of them to examine its files too",
@@ -91,7 +91,7 @@ fn examine(session: &Session) -> Result<Vec<Finding>, Failure> {
             Area::Certificates.skipped("this needs valid settings"),
         ]),
     }
-    match session.ask_for::<Vec<Finding>>(Request::Diagnose) {
+    match session.ask_for::<Vec<Concern>>(Request::Diagnose) {
         Ok(of_agent) => findings.extend(of_agent),
         Err(failure) => {
             let command = "systemctl restart hearten; journalctl -u hearten -n 20";
@@ -106,7 +106,7 @@ fn examine(session: &Session) -> Result<Vec<Finding>, Failure> {
     Ok(findings)
 }
 
-fn describe(Finding { level, area, summary, detail, command }: &Finding) -> String {
+fn describe(Concern { level, area, summary, detail, command, .. }: &Concern) -> String {
     let (level, area) = (table::text(level), table::text(area));
     let level = if command.is_empty() { level } else { level.to_uppercase() };
     let margin = " ".repeat(MARGIN);

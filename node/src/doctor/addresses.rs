@@ -1,6 +1,6 @@
 //! Examines the addresses in `hearten.toml`: their ports, tokens and certificate.
 
-use node_api::finding::{Area, Finding, edit, word};
+use node_api::concern::{Area, Concern, edit, word};
 use node_http::{Files, auth::Authenticator};
 use node_setup::{
     config::{Config, Http},
@@ -19,7 +19,7 @@ const DAY_SECONDS: i64 = 86_400;
 const RENEW_DAYS: i64 = 14;
 
 /// Tries to open the ports. The agent must not be running.
-pub(crate) fn free_ports(config: &Config) -> Vec<Finding> {
+pub(crate) fn free_ports(config: &Config) -> Vec<Concern> {
     let mut findings = vec![Area::Ports.ok("the ports of the agent are free")];
     findings.extend(
         UdpSocket::bind(config.listen).err().map(|error| unusable(config.listen, "udp", &error)),
@@ -31,7 +31,7 @@ pub(crate) fn free_ports(config: &Config) -> Vec<Finding> {
     findings
 }
 
-fn unusable(address: SocketAddr, protocol: &str, error: &io::Error) -> Finding {
+fn unusable(address: SocketAddr, protocol: &str, error: &io::Error) -> Concern {
     if error.kind() == io::ErrorKind::AddrInUse {
         let command = format!("ss -lnp --{protocol} sport = :{}", address.port());
         Area::Ports.problem(format!("{address}/{protocol} is already in use"), command)
@@ -42,7 +42,7 @@ fn unusable(address: SocketAddr, protocol: &str, error: &io::Error) -> Finding {
     }
 }
 
-pub(crate) fn settings(data: &Path, config: &Config) -> Vec<Finding> {
+pub(crate) fn settings(data: &Path, config: &Config) -> Vec<Concern> {
     let (file, mut findings) =
         (data_dir::config_path(data), vec![Area::Settings.ok("hearten.toml is valid")]);
     let advertised = config.advertise.ip();
@@ -79,7 +79,7 @@ pub(crate) fn settings(data: &Path, config: &Config) -> Vec<Finding> {
 }
 
 /// Only the HTTP server has a certificate. The keys of hosts don't expire.
-pub(crate) fn certificate(config: &Config, now: Timestamp) -> Finding {
+pub(crate) fn certificate(config: &Config, now: Timestamp) -> Concern {
     let area = Area::Certificates;
     let create = format!("hearten certificate {} {}", config.name, config.advertise.ip());
     let Some((certificate, key)) = config.http_certificate.clone().zip(config.http_key.clone())

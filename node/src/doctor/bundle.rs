@@ -3,7 +3,7 @@
 //! Any free text can contain a password, and no filter finds all of them. So the bundle copies only
 //! the fields that are listed here. It has no documents, output, reasons, labels or logs.
 
-use node_api::{Query, client, finding::Finding, views::envelope::SCHEMA};
+use node_api::{Query, client, concern::Concern, views::envelope::SCHEMA};
 use node_setup::{config::Config, peer_info::VERSION};
 use protocol::types::time::Timestamp;
 use serde_json::{Value, json};
@@ -14,7 +14,7 @@ const ITEMS_MAX: usize = 1_000;
 
 const SETTINGS: &str = "name listen advertise http http_users intake_tokens http_certificate observe_only denied_runbooks";
 
-pub(crate) fn collect(data: &Path, findings: &[Finding], now: Timestamp) -> Value {
+pub(crate) fn collect(data: &Path, findings: &[Concern], now: Timestamp) -> Value {
     let system = rustix::system::uname();
     let mut bundle = json!({
         "schema": SCHEMA,

@@ -1,6 +1,6 @@
 //! Examines the files of this host: their permissions, and the disk that holds them.
 
-use node_api::finding::{Area, Finding, word};
+use node_api::concern::{Area, Concern, word};
 use node_setup::{config::Config, data_dir};
 use node_system::facts::filesystems::{self, Space};
 use std::{
@@ -19,7 +19,7 @@ const USED_PERCENT_MAX: u32 = 90;
 const OTHERS_USE: u32 = 0o066;
 const OTHERS_WRITE: u32 = 0o022;
 
-pub(crate) fn permissions(data: &Path, config: Option<&Config>) -> Vec<Finding> {
+pub(crate) fn permissions(data: &Path, config: Option<&Config>) -> Vec<Concern> {
     let mut findings = vec![Area::Permissions.ok("other users can't read keys or change settings")];
     let secrets = config.map_or_else(|| data_dir::secrets_path(data), |it| it.secrets_path(data));
     let own = [data.to_owned(), data_dir::host_key_path(data), data.join("operator.key"), secrets];
@@ -53,7 +53,7 @@ pub(crate) fn permissions(data: &Path, config: Option<&Config>) -> Vec<Finding> 
     findings
 }
 
-pub(crate) fn disk(data: &Path) -> Vec<Finding> {
+pub(crate) fn disk(data: &Path) -> Vec<Concern> {
     let (shown, mount) = (word(data), format!("findmnt --df --target {}", word(data)));
     let mut findings = vec![match filesystems::space(data) {
         Ok(space) => judge_space(&space, &shown),
@@ -89,7 +89,7 @@ fn sync_time(data: &Path) -> std::io::Result<Duration> {
     })
 }
 
-fn judge_space(space: &Space, data: &str) -> Finding {
+fn judge_space(space: &Space, data: &str) -> Concern {
     let largest = |option| format!("du -xh{option} -d 3 \"$(stat -c %m {data})\" | sort -h | tail");
     let free = format!(
         "{} MiB are free, and {} % are used",
@@ -113,7 +113,7 @@ fn judge_space(space: &Space, data: &str) -> Finding {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use node_api::finding::Level;
+    use node_api::concern::Level;
 
     #[test]
     fn full_or_unwritable_disk_is_reported() {

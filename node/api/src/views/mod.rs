@@ -11,6 +11,7 @@ pub mod audit;
 pub mod cause;
 pub mod check_history;
 pub mod checks;
+mod concerns;
 pub mod coverage;
 pub mod discovery;
 mod document_diff;

@@ -197,18 +197,7 @@ impl StatusView {
                 "STORM BRAKE since {since}: {silent} hosts silent, no neighbor acts before {until}"
             ));
         }
-        if let Some(problem) = &self.check_in_problem {
-            parts.push(format!("CHECK-IN FAILS: {problem}"));
-        }
-        if let Some(problem) = &self.http_problem {
-            parts.push(format!("NO HTTP on {}: {problem}", self.own));
-        }
-        if let Some(problem) = &self.audit_problem {
-            parts.push(format!("AUDIT LOG on {}: {problem}", self.own));
-        }
-        parts.extend(self.alarms.values().map(|message| format!("ALARM: {message}")));
-        parts.extend(self.failed_notifications.iter().cloned());
-        parts.extend(self.host_problems.iter().cloned());
+        parts.extend(self.concerns().into_iter().map(|it| it.headline));
         parts.join(" · ")
     }
 
@@ -223,13 +212,8 @@ impl StatusView {
             || any_health(Health::Failing)
             || self.incidents.waiting + self.incidents.handed_over > 0;
         let worth_a_look = self.frozen.is_some()
-            || !self.alarms.is_empty()
             || self.brake.is_some()
-            || self.check_in_problem.is_some()
-            || self.http_problem.is_some()
-            || self.audit_problem.is_some()
-            || !self.failed_notifications.is_empty()
-            || !self.host_problems.is_empty()
+            || !self.concerns().is_empty()
             || self.incidents.open > 0
             || any_state(PeerState::Suspect)
             || any_health(Health::Warning);

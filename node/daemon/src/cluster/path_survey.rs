@@ -10,7 +10,7 @@ use super::{
 use crate::{context::Daemon, storage::pings};
 use futures::{StreamExt, future::join_all, stream};
 use node_api::{
-    finding::{Area, Finding},
+    concern::{Area, Concern},
     peer_messages::PeerRequest,
 };
 use protocol::{
@@ -169,7 +169,7 @@ async fn is_reached_by_others(daemon: &Daemon, peer: PeerId) -> bool {
     join_all(asking).await.contains(&Some(ProbeResult::Reached))
 }
 
-pub(crate) fn finding(daemon: &Daemon) -> Option<Finding> {
+pub(crate) fn finding(daemon: &Daemon) -> Option<Concern> {
     let agent = daemon.agent();
     let roster = agent.ledger().roster();
     let mute = Vec::from_iter(agent.mute_kernels().filter(|peer| roster.is_running(*peer)));

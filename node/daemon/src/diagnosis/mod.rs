@@ -5,17 +5,14 @@ mod notifiers;
 use crate::context::Daemon;
 use futures::StreamExt;
 use node_api::{
-    finding::{Area, Finding, word},
+    concern::{Area, Concern, word},
     peer_messages::{PeerRequest, PeerResponse},
-    views::{PeerRow, PeerState, old_recipes, small_mesh},
+    views::{PeerRow, PeerState, StatusView, old_recipes, small_mesh},
 };
 use node_disk::blocking::run_blocking;
 use node_net::StreamKind;
 use protocol::{
-    agent::{
-        alarms::state::Alarm,
-        protection::{Weakness, WeaknessKind},
-    },
+    agent::protection::{Weakness, WeaknessKind},
     codec,
     old_variables::OldVariableUse,
     types::id::PeerId,
@@ -38,7 +35,7 @@ const CLOCK_WARNING_MILLIS: u64 = 1_000;
 /// From here on, a host should not lead.
 const CLOCK_PROBLEM_MILLIS: u64 = 10_000;
 
-async fn recipe_versions(daemon: &Daemon) -> Option<Finding> {
+async fn recipe_versions(daemon: &Daemon) -> Option<Concern> {
     let signed = {
         let agent = daemon.agent();
         agent.ledger().documents().written_at(agent.ledger().documents().revision())?
@@ -56,7 +53,7 @@ async fn recipe_versions(daemon: &Daemon) -> Option<Finding> {
 }
 
 /// Names the repairs that wait for a person, now or during the outage of a site or zone.
-fn silent_places(ledger: &protocol::ledger::Ledger) -> Option<Finding> {
+fn silent_places(ledger: &protocol::ledger::Ledger) -> Option<Concern> {
     if let Some(cut_off) = ledger.cut_off() {
         let count = cut_off.silences.len();
         let summary = format!(
@@ -74,12 +71,12 @@ fn silent_places(ledger: &protocol::ledger::Ledger) -> Option<Finding> {
     )))
 }
 
-fn old_variable(OldVariableUse { key, variable, .. }: OldVariableUse) -> Finding {
+fn old_variable(OldVariableUse { key, variable, .. }: OldVariableUse) -> Concern {
     let summary = format!("{key} names the old variable {}: {}", variable.old, variable.advice());
     Area::Versions.warning(summary, format!("hearten document show {}", word(key.to_string())))
 }
 
-pub(crate) async fn diagnose(daemon: &Daemon) -> Vec<Finding> {
+pub(crate) async fn diagnose(daemon: &Daemon) -> Vec<Concern> {
     let (mut findings, notifiers) = tokio::join!(hosts(daemon), notifiers::diagnose(daemon));
     findings.extend(notifiers);
     let old_hosts = daemon.agent().ledger().old_hosts_warning();
@@ -119,20 +116,11 @@ pub(crate) async fn diagnose(daemon: &Daemon) -> Vec<Finding> {
         );
         findings.push(Area::Ports.warning(summary, "hearten host list"));
     }
-    if let Some(problem) = daemon.http_problem().as_ref() {
-        findings.push(
-            Area::Ports.problem("the HTTP server does not run", "ss -lnp --tcp").because(problem),
-        );
-    }
-    if let Some(problem) = daemon.audit.problem() {
-        findings.push(
-            Area::Agent
-                .problem("its audit log is not intact", "hearten audit verify")
-                .because(problem),
-        );
-    }
-    let alarms = daemon.agent().context().alarms().clone();
-    findings.extend(alarms.into_iter().filter_map(|(kind, text)| Some(alarm(kind)?.because(text))));
+    let mut status = StatusView::of(&daemon.agent(), at);
+    status.http_problem = daemon.http_problem().clone();
+    status.audit_problem = daemon.audit.problem();
+    // Each host knows of old ones, and not only the one that has raised the alarm.
+    findings.extend(status.own_concerns().into_iter().filter(|it| it.area != Area::Versions));
     // The kernel marks the link if the file was replaced.
     if std::fs::read_link("/proc/self/exe")
         .is_ok_and(|path| path.to_string_lossy().ends_with(" (deleted)"))
@@ -150,21 +138,7 @@ fn small_mesh_note(daemon: &Daemon) -> Option<&'static str> {
         .filter(|_| !ledger.is_slice() && ledger.settings().check_in.is_none())
 }
 
-fn alarm(alarm: Alarm) -> Option<Finding> {
-    let (summary, command) = match alarm {
-        Alarm::Cloned => ("a clone has its key", "hearten status"),
-        Alarm::StreamStuck => ("it makes no progress in a stream", "hearten stream list"),
-        Alarm::LedgerLarge => ("the ledger is unusually large", "hearten incident list --open"),
-        Alarm::TwoEpochs => ("the mesh has two epochs, so no repairs run", "hearten recover"),
-        Alarm::DataLost => ("its store may have lost records", "hearten incident list --open"),
-        Alarm::BackupFails => ("its scheduled backup fails", "hearten help backup"),
-        // The audit log and the versions have their own findings.
-        Alarm::AuditConflict | Alarm::OldHosts => return None,
-    };
-    Some(Area::Agent.problem(summary, command))
-}
-
-async fn hosts(daemon: &Daemon) -> Vec<Finding> {
+async fn hosts(daemon: &Daemon) -> Vec<Concern> {
     let hosts = PeerRow::all(&daemon.agent());
     let mut findings =
         vec![versions(hosts.iter().map(|host| (host.name.as_str(), host.version.as_str())))];
@@ -219,7 +193,7 @@ async fn clock_offset(daemon: &Daemon, peer: PeerId) -> Result<i64, String> {
 }
 
 /// Compares each clock with the median, because the clock of this host may be the wrong one.
-fn clocks(mut offsets: Vec<(i64, String)>) -> Vec<Finding> {
+fn clocks(mut offsets: Vec<(i64, String)>) -> Vec<Concern> {
     offsets.sort();
     let Some((median, reference)) = offsets.get(offsets.len() / 2).filter(|_| offsets.len() > 1)
     else {
@@ -244,7 +218,7 @@ fn clocks(mut offsets: Vec<(i64, String)>) -> Vec<Finding> {
         .collect()
 }
 
-fn versions<'a>(hosts: impl Iterator<Item = (&'a str, &'a str)>) -> Finding {
+fn versions<'a>(hosts: impl Iterator<Item = (&'a str, &'a str)>) -> Concern {
     let mut versions: BTreeMap<&str, (&str, usize)> = BTreeMap::new();
     for (name, version) in hosts {
         versions.entry(version).and_modify(|(_, more)| *more += 1).or_insert((name, 0));
@@ -265,7 +239,7 @@ fn versions<'a>(hosts: impl Iterator<Item = (&'a str, &'a str)>) -> Finding {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use node_api::finding::Level;
+    use node_api::concern::Level;
 
     #[test]
     fn host_whose_clock_differs_from_most_others_is_named() {

@@ -3,16 +3,12 @@
 
 use crate::{context::Daemon, notifications::delivery};
 use node_actions::{notifiers as notify, notifiers::Destination};
-use node_api::{
-    finding::{Area, Finding, edit},
-    views::StatusView,
-};
+use node_api::concern::{Area, Concern, edit};
 use protocol::{document::command::Command, types::id::Name};
 use rustix::fs::{Access, access};
 
-pub(super) async fn diagnose(daemon: &Daemon) -> Vec<Finding> {
-    let (at, area) = (daemon.log_now(), Area::Notifiers);
-    let failed = StatusView::of(&daemon.agent(), at).failed_notifications;
+pub(super) async fn diagnose(daemon: &Daemon) -> Vec<Concern> {
+    let area = Area::Notifiers;
     let names: Vec<Name> = daemon
         .agent()
         .ledger()
@@ -22,9 +18,6 @@ pub(super) async fn diagnose(daemon: &Daemon) -> Vec<Finding> {
         .map(|one| one.name.clone())
         .collect();
     let examined = futures::future::join_all(names.iter().map(|name| examine(daemon, name))).await;
-    let failed = failed.iter().map(|why| {
-        area.problem("a notification has failed", "hearten incident list --open").because(why)
-    });
     let overall = if names.is_empty() {
         area.warning(
             "there is none, so no person learns of failed repairs",
@@ -33,10 +26,10 @@ pub(super) async fn diagnose(daemon: &Daemon) -> Vec<Finding> {
     } else {
         area.ok("this host has their secrets, and reaches their servers")
     };
-    examined.into_iter().filter_map(Result::err).chain(failed).chain([overall]).collect()
+    examined.into_iter().filter_map(Result::err).chain([overall]).collect()
 }
 
-async fn examine(daemon: &Daemon, name: &Name) -> Result<(), Finding> {
+async fn examine(daemon: &Daemon, name: &Name) -> Result<(), Concern> {
     let (now, test) = (daemon.now(), format!("hearten notifier test {name}"));
     let problem =
         |what: &str, command: &str| Area::Notifiers.problem(format!("{name} {what}"), command);

@@ -8,8 +8,11 @@ use super::{
 };
 use crate::{error::ApiError, web::resource::Resource};
 use axum::http::StatusCode;
-use maud::{DOCTYPE, Markup, html};
-use node_api::views::{PeerState, Role, full_status::PauseRow};
+use maud::{DOCTYPE, Markup, Render, html};
+use node_api::{
+    concern::Level,
+    views::{PeerState, Role, full_status::PauseRow},
+};
 use protocol::types::text_order::in_order;
 
 const SECTIONS: [(&str, &str); 6] = [
@@ -118,13 +121,16 @@ pub(in crate::web) fn error(error: &ApiError) -> Resource {
     plain(error.status, title, &main)
 }
 
-fn banner(mark: Mark, title: &str, text: &Markup, action: Option<Markup>) -> Markup {
+fn banner(mark: Mark, title: impl Render, text: &Markup, action: Option<Markup>) -> Markup {
     html! {
         div.notice.(mark.class()) {
             (mark) p { strong { (title) } br; (text) } (action.unwrap_or_default())
         }
     }
 }
+
+/// A fault on many hosts must not push the page out of sight.
+const CONCERNS_MAX: usize = 4;
 
 fn banners(view: &View<'_>) -> Markup {
     let status = &view.status;
@@ -135,14 +141,9 @@ fn banners(view: &View<'_>) -> Markup {
     let voters = status.hosts.iter().filter(|host| matches!(host.role, Role::Voter | Role::Leader));
     let missing: Vec<&str> =
         voters.filter(|host| host.state != PeerState::Up).map(|host| host.name.as_str()).collect();
-    let problems = [
-        ("A notification failed", status.failed_notifications.first()),
-        ("The external check-in fails", status.check_in_problem.as_ref()),
-        (
-            "No one can be notified",
-            status.notifier_problem.as_ref().filter(|_| status.revision > 0),
-        ),
-    ];
+    let unnotified = status.notifier_problem.as_ref().filter(|_| status.revision > 0);
+    let mut concerns = status.concerns();
+    let more = concerns.drain(CONCERNS_MAX.min(concerns.len())..).count();
     html! {
         div id="notices" {
             @if !status.quorum {
@@ -163,21 +164,25 @@ fn banners(view: &View<'_>) -> Markup {
             }
             @for window in &status.maintenances {
                 @let end = form("end-maintenance", &[("name", &window.name)], &html! {}, "End it now");
-                (banner(Mark::OnHold, &format!("Maintenance on {}", window.covers), &html! {
+                (banner(Mark::OnHold, format!("Maintenance on {}", window.covers), &html! {
                     "Until " (date(window.until.unwrap_or(view.at))) ": " (window.reason)
                 }, (window.from != "document").then_some(end)))
             }
-                        @for pause in PauseRow::all(view.agent, view.now) {
+            @for pause in PauseRow::all(view.agent, view.now) {
                 @let end = form("unpause", &[("host", &pause.host)], &html! {}, "End the pause");
-                (banner(Mark::OnHold, &format!("Repairs of {} are paused", pause.host), &html! {
+                (banner(Mark::OnHold, format!("Repairs of {} are paused", pause.host), &html! {
                     "Until " (date(pause.until)) ": " (pause.reason)
                 }, pause.is_ordered().then_some(end)))
             }
-            @for weakness in view.agent.context().weaknesses(view.at) {
-                (banner(Mark::Unreported, "The mesh is less protected", &sentence(&weakness.to_string()), None))
+            @for it in concerns {
+                @let mark = if it.level == Level::Problem { Mark::NeedsAction } else { Mark::Unreported };
+                (banner(mark, sentence(&it.summary), &sentence(&it.detail), None))
             }
-            @for (title, problem) in problems {
-                @if let Some(text) = problem { (banner(Mark::NeedsAction, title, &sentence(text), None)) }
+            @if more > 0 {
+                (banner(Mark::Unreported, format!("And {more} more"), &sentence("`hearten status` lists all"), None))
+            }
+            @if let Some(text) = unnotified {
+                (banner(Mark::NeedsAction, "No one can be notified", &sentence(text), None))
             }
         }
     }

@@ -1,4 +1,4 @@
-//! One result of `hearten doctor`.
+//! Something about the mesh or an agent that needs a look. `hearten status`, `hearten doctor` and the pages show the same ones.
 
 use serde::{Deserialize, Serialize};
 use std::{fmt::Display, path::Path};
@@ -27,7 +27,7 @@ pub enum Level {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Finding {
+pub struct Concern {
     pub area: Area,
     pub level: Level,
     pub summary: String,
@@ -35,29 +35,39 @@ pub struct Finding {
     pub detail: String,
     /// A shell command that solves the problem, or shows its cause.
     pub command: String,
+    /// Its place in the headline of `hearten status`.
+    #[serde(skip)]
+    pub headline: String,
 }
 
 impl Area {
-    pub fn problem(self, summary: impl Display, command: impl Display) -> Finding {
+    pub fn problem(self, summary: impl Display, command: impl Display) -> Concern {
         let (summary, command) = (summary.to_string(), command.to_string());
-        Finding { area: self, level: Level::Problem, summary, detail: String::new(), command }
+        Concern {
+            area: self,
+            level: Level::Problem,
+            summary,
+            detail: String::new(),
+            command,
+            headline: String::new(),
+        }
     }
 
-    pub fn warning(self, summary: impl Display, command: impl Display) -> Finding {
-        Finding { level: Level::Warning, ..self.problem(summary, command) }
+    pub fn warning(self, summary: impl Display, command: impl Display) -> Concern {
+        Concern { level: Level::Warning, ..self.problem(summary, command) }
     }
 
-    pub fn skipped(self, why: &str) -> Finding {
-        Finding { level: Level::Skipped, ..self.problem(why, "") }
+    pub fn skipped(self, why: &str) -> Concern {
+        Concern { level: Level::Skipped, ..self.problem(why, "") }
     }
 
     /// It is only shown if the area has no other finding.
-    pub fn ok(self, summary: impl Display) -> Finding {
-        Finding { level: Level::Ok, ..self.problem(summary, "") }
+    pub fn ok(self, summary: impl Display) -> Concern {
+        Concern { level: Level::Ok, ..self.problem(summary, "") }
     }
 }
 
-impl Finding {
+impl Concern {
     pub fn because(self, detail: impl Display) -> Self {
         Self { detail: detail.to_string(), ..self }
     }
