@@ -2,7 +2,10 @@
 
 use crate::{Changes, fanotify::FileEvents, loads, scan::Walk, store::HISTORY};
 use node_disk::blocking::run_blocking;
-use node_system::facts::{Facts, installed::PACKAGES};
+use node_system::{
+    HostResult,
+    facts::{Facts, installed::PACKAGES},
+};
 use protocol_changes::{Coverage, History, Services, coverage_of};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -36,7 +39,7 @@ fn of_all(history: &History, all: &Services, unkept: &BTreeMap<String, String>) 
 }
 
 /// Covers the services in the record. It doesn't wait for a scan.
-pub async fn recorded_coverage(changes: &Changes) -> Result<Vec<Coverage>, String> {
+pub async fn recorded_coverage(changes: &Changes) -> HostResult<Vec<Coverage>> {
     let (store, (unkept, latest)) = (changes.store.clone(), {
         let known = changes.coverage.lock();
         (known.unkept.clone(), known.latest.clone())
@@ -47,12 +50,12 @@ pub async fn recorded_coverage(changes: &Changes) -> Result<Vec<Coverage>, Strin
             .filter(|(made_from, _)| *made_from == saved_at)
             .unwrap_or_else(|| (saved_at, of_all(&store.load(HISTORY), &store.services(), &unkept)))
     });
-    let latest = read.await.map_err(|error| error.to_string())?;
+    let latest = read.await?;
     Ok(changes.coverage.lock().latest.insert(latest).1.clone())
 }
 
 /// Also covers the running services that are not in the record yet. It stores nothing.
-pub async fn expected_coverage(changes: &Changes, facts: &Facts) -> Result<Vec<Coverage>, String> {
+pub async fn expected_coverage(changes: &Changes, facts: &Facts) -> HostResult<Vec<Coverage>> {
     let mut all = recorded_coverage(changes).await?;
     let known = BTreeSet::from_iter(all.iter().map(|it| it.service.clone()));
     let private = changes.private.clone();
@@ -63,7 +66,7 @@ pub async fn expected_coverage(changes: &Changes, facts: &Facts) -> Result<Vec<C
         history.lacks_fanotify = FileEvents::open().is_err();
         of_all(&history, &others, &BTreeMap::new())
     });
-    all.extend(walking.await.map_err(|error| error.to_string())?);
+    all.extend(walking.await?);
     all.truncate(SERVICES_MAX);
     Ok(all)
 }

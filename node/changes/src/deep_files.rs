@@ -5,6 +5,7 @@ use crate::{
     identity,
 };
 use node_disk::file_names::{path_of, text_of};
+use node_system::HostResult;
 use protocol_changes::is_code;
 use std::{
     collections::BTreeSet,
@@ -32,7 +33,7 @@ pub(super) fn below(
     top: &str,
     written: &BTreeSet<String>,
     private: &[PathBuf],
-) -> Result<Vec<(String, Metadata)>, String> {
+) -> HostResult<Vec<(String, Metadata)>> {
     let is_skipped = |path: &str| {
         is_left_out(path) || written.contains(path) || private.iter().any(|it| it == path)
     };

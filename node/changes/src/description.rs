@@ -3,6 +3,7 @@
 use crate::{Changes, TimelineEvent, coverage::recorded_coverage, logs, package_files};
 use node_disk::blocking::run_blocking;
 use node_system::{
+    HostResult,
     facts::{Facts, service_memory::wall_clock},
     managers::{engines::Container, systemd::journal},
     services::members,
@@ -63,7 +64,7 @@ fn version_of(proc: &Path, service: &Service, is_custom: bool) -> Option<String>
     Some(if is_custom { format!("runs on {package}") } else { package })
 }
 
-async fn version(facts: &Facts, name: &str, service: &Service) -> Result<String, String> {
+async fn version(facts: &Facts, name: &str, service: &Service) -> HostResult<String> {
     if service.is_container {
         // A container that was removed has no version.
         let found = Container::find(name, None).await;
@@ -76,9 +77,7 @@ async fn version(facts: &Facts, name: &str, service: &Service) -> Result<String,
     let is_unit = !protocol_watch::is_program(name);
     let is_custom = is_unit && facts.active_unit(name).await?.is_some_and(|it| it.is_custom());
     let (proc, own) = (facts.places().proc.clone(), service.clone());
-    let found = run_blocking(move || version_of(&proc, &own, is_custom))
-        .await
-        .map_err(|it| it.to_string())?;
+    let found = run_blocking(move || version_of(&proc, &own, is_custom)).await?;
     let found = found.unwrap_or_default();
     known.0.lock().insert(name.to_owned(), (service.run.clone(), found.clone()));
     Ok(found)
@@ -89,15 +88,14 @@ pub async fn describe_service(
     changes: &Changes,
     facts: &Facts,
     name: &str,
-) -> Result<ServiceDescription, String> {
+) -> HostResult<ServiceDescription> {
     let (services, sites) = (changes.services(), node_system::sites::all(facts).await);
     let routes = run_blocking(move || {
         Vec::from_iter(
             sites.as_ref().iter().flat_map(|it| &it.sites).map(node_system::sites::route::route_of),
         )
     });
-    let Links { sites, uses, used_by } =
-        Links::of(name, &services, &routes.await.map_err(|error| error.to_string())?);
+    let Links { sites, uses, used_by } = Links::of(name, &services, &routes.await?);
     let mut events = changes.timeline().await?;
     let mut outages = facts.services().ask(|it| it.outages_of(name, wall_clock()));
     outages.truncate(OUTAGES_MAX);
@@ -125,10 +123,7 @@ pub async fn describe_service(
 }
 
 /// The end of each log of a service, with its name. **It is not redacted.**
-pub async fn logs_of_service(
-    changes: &Changes,
-    name: &str,
-) -> Result<Vec<(String, String)>, String> {
+pub async fn logs_of_service(changes: &Changes, name: &str) -> HostResult<Vec<(String, String)>> {
     let service = changes.services().remove(name).unwrap_or_default();
     let own = if protocol_watch::is_program(name) {
         let has_journal = name.starts_with("systemd/") && !service.cgroup.is_empty();
@@ -140,8 +135,8 @@ pub async fn logs_of_service(
     } else if name.ends_with(".service") && !service.is_container {
         Some(("journal", journal::end(&format!("--unit={name}"), READ_LINES).await))
     } else {
-        let container = Container::find(name, None).await.map_err(|error| error.to_string())?;
-        Some(("output", container.log(READ_LINES).await.map_err(|error| error.to_string())?))
+        let container = Container::find(name, None).await?;
+        Some(("output", container.log(READ_LINES).await?))
     };
     let files = run_blocking(move || {
         let read = |path: String| {
@@ -150,6 +145,6 @@ pub async fn logs_of_service(
         };
         Vec::from_iter(service.logs.into_iter().take(LOG_FILES_MAX).map(read))
     });
-    let files = files.await.map_err(|error| error.to_string())?;
+    let files = files.await?;
     Ok(own.map(|(name, text)| (name.to_owned(), text)).into_iter().chain(files).collect())
 }

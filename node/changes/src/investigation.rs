@@ -6,6 +6,7 @@ use crate::{
 };
 use node_disk::blocking::run_blocking;
 use node_system::{
+    HostError, HostResult,
     facts::{FRESH, Facts, filesystems::Filesystem, processes, sockets},
     managers::engines::listing::{self, Containers},
     services::uptime,
@@ -66,7 +67,7 @@ impl Investigation {
         facts: &Facts,
         names: &[String],
         undo: Vec<Undo>,
-    ) -> Result<Option<String>, String> {
+    ) -> HostResult<Option<String>> {
         let mut involved = Vec::new();
         for name in names {
             involved.push(
@@ -80,7 +81,7 @@ impl Investigation {
                 &undo,
             )
         };
-        run_blocking(find).await.map_err(|error| error.to_string())
+        run_blocking(find).await.map_err(HostError::from)
     }
 
     pub(super) fn search<'a>(&'a self, sites: &'a [SiteRoute]) -> Search<'a> {
@@ -96,7 +97,7 @@ impl Investigation {
         mut involved: Vec<ServiceNow>,
         (routes, sites): (Vec<SiteRoute>, BTreeSet<String>),
         runs: &Runs,
-    ) -> Result<Explanation, String> {
+    ) -> HostResult<Explanation> {
         involved.iter_mut().for_each(|one| one.given = runs.of(&one.name).to_vec());
         let leads = self.search(&routes).leads(&involved);
         let (filesystems, host) = (facts.filesystems().await, facts.clone());
@@ -198,7 +199,7 @@ impl Investigation {
                 shared_cause: shared_cause.or(culprit.map(SharedCause::Service)),
             }
         };
-        run_blocking(rank).await.map_err(|error| error.to_string())
+        run_blocking(rank).await.map_err(HostError::from)
     }
 
     /// Describes the changes and failures of the services on this port, or on any, for a client on another host.
@@ -209,7 +210,7 @@ impl Investigation {
         port: Option<u16>,
         since: Timestamp,
         runs: &Runs,
-    ) -> Result<(String, Option<String>), String> {
+    ) -> HostResult<(String, Option<String>)> {
         let serves = |it: &protocol_changes::Service| {
             it.ports.union(&it.former_ports).any(|own| port.is_none_or(|port| *own == port))
         };
@@ -243,7 +244,7 @@ impl Investigation {
             let has_undo = is_later && !found.undo.is_empty() && !cause.is_empty();
             (cause, found.service.filter(|_| has_undo))
         });
-        rank.await.map_err(|error| error.to_string())
+        rank.await.map_err(HostError::from)
     }
 
     /// Returns what keeps the processes from working, with their service if that lies in them alone. Also notes what

@@ -102,6 +102,7 @@ use investigation::Investigation;
 use lookup::Lookup;
 use node_disk::{blocking::run_blocking, file_names::path_of};
 use node_system::{
+    HostError, HostResult,
     facts::{
         FRESH, Facts,
         service_memory::{uptime, wall_clock},
@@ -169,24 +170,26 @@ impl Changes {
     }
 
     /// Looks for changes. A host on which no service is watched records none.
-    pub async fn record(&self, facts: &Facts) -> Result<(), String> {
+    pub async fn record(&self, facts: &Facts) -> HostResult<()> {
         let _turn = self.recording.lock().await;
         self.scan(facts, false).await.map(drop)
     }
 
     /// Like [`Self::record`], but it waits for a service that has only just started or reloaded. Fails unless all is on the disk.
-    pub async fn record_all(&self, facts: &Facts) -> Result<(), String> {
+    pub async fn record_all(&self, facts: &Facts) -> HostResult<()> {
         let loaded = facts.services().ask(|it| it.latest_loads(None, uptime())).changed;
         tokio::time::sleep((loaded + loads::RUNS_FOR).saturating_sub(uptime())).await;
         self.record(facts).await?;
         match self.recorder.lock().await.has_warned {
-            true => Err("its files could not be recorded: see the log of its agent".to_owned()),
+            true => {
+                Err("its files could not be recorded: see the log of its agent".to_owned().into())
+            }
             false => Ok(()),
         }
     }
 
     /// During a failure, it doesn't learn new services, and always returns the history.
-    async fn scan(&self, facts: &Facts, is_failure: bool) -> Result<Option<History>, String> {
+    async fn scan(&self, facts: &Facts, is_failure: bool) -> HostResult<Option<History>> {
         let (mut services, mut texts) =
             (self.recorder.lock().await.services.clone(), BTreeMap::new());
         if !is_failure && !facts.services().ask(Watch::is_empty) {
@@ -237,7 +240,7 @@ impl Changes {
             }
             history.or_else(|| is_failure.then(|| store.load(HISTORY)))
         });
-        scanning.await.map_err(|error| error.to_string())
+        scanning.await.map_err(HostError::from)
     }
 
     fn services(&self) -> Services {
@@ -254,7 +257,7 @@ impl Changes {
         facts: &Facts,
         symptom: Symptom,
         is_thorough: bool,
-    ) -> Result<Explanation, String> {
+    ) -> HostResult<Explanation> {
         let check = Name::parse_derived(&symptom.check).ok();
         let now = wall_clock();
         let times = check.and_then(|check| facts.services().ask(|it| it.times(&check, now)));
@@ -267,7 +270,7 @@ impl Changes {
             let names = all.clone().filter_map(|it| it.name.clone()).collect();
             (Vec::from_iter(all.map(node_system::sites::route::route_of)), names)
         });
-        let (routes, names) = routes.await.map_err(|error| error.to_string())?;
+        let (routes, names) = routes.await?;
         let involved = investigation.involved(facts, &routes).await;
         self.recorder.lock().await.record_tries(&involved);
         let runs = self
@@ -287,7 +290,7 @@ impl Changes {
         port: Option<u16>,
         ages: [Duration; 3],
         hangs: bool,
-    ) -> Result<(String, Option<String>), String> {
+    ) -> HostResult<(String, Option<String>)> {
         let [passed_at, failed_at, since] = ages.map(loads::before_now);
         let times = Times { passed_at, failed_at, ..Times::default() };
         let mut investigation = self.investigation(facts, times).await?;
@@ -301,7 +304,7 @@ impl Changes {
         &self,
         (key, names, secrets): (u64, BTreeSet<String>, Mask),
         look: impl FnOnce(&comparison::Comparison<'_>) -> T + Send + 'static,
-    ) -> Result<T, String> {
+    ) -> HostResult<T> {
         let (services, store) = (self.services(), self.store.clone());
         let runs = self.runs.lock().clone();
         let looking = run_blocking(move || {
@@ -321,11 +324,11 @@ impl Changes {
                 key,
             })
         });
-        looking.await.map_err(|error| error.to_string())
+        looking.await.map_err(HostError::from)
     }
 
     /// The latest events, newest first. It doesn't wait for a scan.
-    pub async fn timeline(&self) -> Result<Vec<TimelineEvent>, String> {
+    pub async fn timeline(&self) -> HostResult<Vec<TimelineEvent>> {
         let ((made_from, known), store) = (self.timeline.lock().clone(), self.store.clone());
         let read = run_blocking(move || {
             let saved_at = store.saved_at();
@@ -335,7 +338,7 @@ impl Changes {
             let (history, services): (History, _) = (store.load(HISTORY), store.services());
             (saved_at, history.timeline(&services, &Lookup(&store, &services)))
         });
-        let (saved_at, events) = read.await.map_err(|error| error.to_string())?;
+        let (saved_at, events) = read.await?;
         *self.timeline.lock() = (saved_at, events.clone());
         Ok(events)
     }
@@ -344,7 +347,7 @@ impl Changes {
         &self,
         facts: &Facts,
         Times { well_since, failed_before_at, passed_at, failed_at }: Times,
-    ) -> Result<Investigation, String> {
+    ) -> HostResult<Investigation> {
         let history = self.scan(facts, true).await?.unwrap_or_default();
         let recorder = self.recorder.lock().await;
         Ok(Investigation {
@@ -376,7 +379,7 @@ impl Changes {
     }
 
     /// The passwords that these services may have. Their logs may show them.
-    pub async fn passwords(&self, facts: &Facts, names: Vec<String>) -> Result<Passwords, String> {
+    pub async fn passwords(&self, facts: &Facts, names: Vec<String>) -> HostResult<Passwords> {
         let services = self.services();
         let with_type = |name: String| {
             let unit = format!("{name}.service");
@@ -396,7 +399,7 @@ impl Changes {
                 Vec::from_iter(names.iter().flat_map(|name| runs.of(name)).chain([&runs.sites]));
             Passwords::with_given(&history, &own, &given, &Lookup(&store, &services))
         });
-        find.await.map_err(|error| error.to_string())
+        find.await.map_err(HostError::from)
     }
 
     /// A further file or unit that would be loaded with this undo, although no one has asked for that.
@@ -405,7 +408,7 @@ impl Changes {
         facts: &Facts,
         involved: &[String],
         all: &[Undo],
-    ) -> Result<Option<String>, String> {
+    ) -> HostResult<Option<String>> {
         let times = Times { passed_at: wall_clock(), failed_at: wall_clock(), ..Times::default() };
         let investigation = self.investigation(facts, times).await?;
         let has_unit = |name: &&String| {
@@ -423,21 +426,21 @@ impl Changes {
     }
 
     /// The first of these paths that can't be put back exactly.
-    pub async fn impossible(&self, all: &[Undo]) -> Result<Option<String>, String> {
+    pub async fn impossible(&self, all: &[Undo]) -> HostResult<Option<String>> {
         let (store, all) = (self.store.clone(), all.to_vec());
         let found = run_blocking(move || {
             all.into_iter().find(|undo| contract::plan(&store, undo).is_err())
         });
-        Ok(found.await.map_err(|error| error.to_string())?.map(|undo| undo.path))
+        Ok(found.await?.map(|undo| undo.path))
     }
 
     /// Fails if the files of an earlier package or image have a password that was replaced since.
-    pub async fn compare_passwords(&self, all: &[Undo]) -> Result<(), String> {
+    pub async fn compare_passwords(&self, all: &[Undo]) -> HostResult<()> {
         let (store, all) = (self.store.clone(), all.to_vec());
         let compared = run_blocking(move || {
             all.iter().try_for_each(|it| restore::compare_passwords(&store, it))
         });
-        compared.await.map_err(|error| error.to_string())?.map_err(|why| why.to_string())
+        compared.await?.map_err(HostError::from)
     }
 
     fn known_service(&self, name: &str) -> Option<protocol_changes::Service> {
@@ -445,11 +448,11 @@ impl Changes {
     }
 
     /// The first of these paths that no longer has the version which the undo replaces.
-    pub async fn changed_again(&self, all: &[Undo]) -> Result<Option<String>, String> {
+    pub async fn changed_again(&self, all: &[Undo]) -> HostResult<Option<String>> {
         let (store, all) = (self.store.clone(), all.to_vec());
         let found =
             run_blocking(move || all.into_iter().find(|undo| !restore::is_unchanged(&store, undo)));
-        Ok(found.await.map_err(|error| error.to_string())?.map(|undo| undo.path))
+        Ok(found.await?.map(|undo| undo.path))
     }
 
     /// When the last of these paths was edited. For a removed one, the folder above it knows that.
@@ -468,18 +471,14 @@ impl Changes {
     }
 
     /// Saves both versions of each path, and returns the folder that has them.
-    pub async fn keep_versions(
-        &self,
-        incident: IncidentId,
-        all: &[Undo],
-    ) -> Result<PathBuf, String> {
+    pub async fn keep_versions(&self, incident: IncidentId, all: &[Undo]) -> HostResult<PathBuf> {
         self.keep_versions_as(incident.to_string(), all).await
     }
 
-    async fn keep_versions_as(&self, name: String, all: &[Undo]) -> Result<PathBuf, String> {
+    async fn keep_versions_as(&self, name: String, all: &[Undo]) -> HostResult<PathBuf> {
         let (store, all) = (self.store.clone(), all.to_vec());
         let kept = run_blocking(move || store.keep_versions(&name, &all)).await;
-        kept.map_err(std::io::Error::other).flatten().map_err(|error| error.to_string())
+        kept.map_err(std::io::Error::other).flatten().map_err(HostError::from)
     }
 
     /// Returns the paths that it has replaced, and the error that has stopped it.
@@ -498,7 +497,7 @@ impl Changes {
         involved: &[String],
         all: &[Undo],
         edited_at: Option<SystemTime>,
-    ) -> Result<Vec<String>, String> {
+    ) -> HostResult<Vec<String>> {
         let (services, mut done) = (self.services(), Vec::new());
         for (name, service) in involved.iter().rev().filter_map(|name| services.get_key_value(name))
         {

@@ -3,6 +3,7 @@
 use crate::{given, host_texts::Texts, service_files};
 use node_disk::blocking::run_blocking;
 use node_system::{
+    HostResult,
     facts::{FRESH, Facts, processes, service_memory::wall_clock},
     managers::{
         engines::{
@@ -58,7 +59,7 @@ pub(super) async fn update(
     given: &mut Vec<(String, Given)>,
     facts: &Facts,
     private: &[PathBuf],
-) -> Result<Texts, String> {
+) -> HostResult<Texts> {
     if facts.places().systemd.exists() {
         let all = facts.recent_unit_states().await;
         let is_watched = |state: &&Arc<UnitState>| {
@@ -102,7 +103,7 @@ pub(super) async fn examine_others(
     facts: &Facts,
     known: &BTreeSet<String>,
     private: &[PathBuf],
-) -> Result<Services, String> {
+) -> HostResult<Services> {
     let mut services = Services::new();
     if facts.places().systemd.exists() {
         let all = facts.recent_unit_states().await;
@@ -132,10 +133,10 @@ pub(super) async fn examine_others(
 async fn update_container(
     services: &mut Services,
     facts: &Facts,
-    containers: &Arc<Result<Containers, String>>,
+    containers: &Arc<HostResult<Containers>>,
     name: String,
     private: &[PathBuf],
-) -> Result<Option<(String, Given)>, String> {
+) -> HostResult<Option<(String, Given)>> {
     let Some(container) = containers.as_ref().as_ref()?.named(&name) else { return Ok(None) };
     let ran_for = age(container.details.state.times()[0]);
     let run = container.details.state.times()[0].to_string();
@@ -153,7 +154,7 @@ async fn update_container(
         service.network_of = all.network_of(container).map(|it| it.name().to_owned());
         Some((given::of_container(container, &service, &proc, &private), service))
     });
-    let Some((run, service)) = found.await.map_err(|error| error.to_string())? else {
+    let Some((run, service)) = found.await? else {
         return Ok(None);
     };
     services.insert(name.clone(), service);
@@ -173,7 +174,7 @@ async fn update_program(
     facts: &Facts,
     name: String,
     private: &[PathBuf],
-) -> Result<Option<(String, Given)>, String> {
+) -> HostResult<Option<(String, Given)>> {
     let history = facts.services().get(&ServiceId::program(&name));
     let due = history
         .run()
@@ -194,7 +195,7 @@ async fn update_program(
         service_files::of_program(&mut service, &name, (&pids, manager), &proc, &private);
         (given::of_program(&name, &pids, &service, &proc, &private), service, name)
     });
-    let (run, service, name) = found.await.map_err(|error| error.to_string())?;
+    let (run, service, name) = found.await?;
     services.insert(name.clone(), service);
     Ok(Some((name, run)))
 }
@@ -204,7 +205,7 @@ async fn update_unit(
     facts: &Facts,
     listed: &UnitState,
     private: &[PathBuf],
-) -> Result<Option<(String, Given)>, String> {
+) -> HostResult<Option<(String, Given)>> {
     let (name, proc) = (&listed.name, facts.places().proc.clone());
     let loaded = loaded(&proc, listed);
     let run = format!("{} {}", listed.run_id(), loaded.as_secs());
@@ -223,7 +224,7 @@ async fn update_unit(
         service_files::of_unit(&mut service, &state, manager, &proc, &private);
         (given::of_unit(&state, &service, &proc, &private), service)
     });
-    let (run, service) = found.await.map_err(|error| error.to_string())?;
+    let (run, service) = found.await?;
     services.insert(name.clone(), service);
     Ok(Some((name.clone(), run)))
 }

@@ -2,7 +2,10 @@
 
 use crate::{Changes, contract, investigation::Investigation, lookup::Lookup};
 use node_disk::blocking::run_blocking;
-use node_system::facts::{Facts, service_memory::wall_clock};
+use node_system::{
+    HostError, HostResult,
+    facts::{Facts, service_memory::wall_clock},
+};
 use protocol_changes::{LocalUndo, NoWayBack, Record, ServiceNow, Undo, UndoRequest};
 use protocol_watch::Times;
 use std::{path::PathBuf, sync::Arc};
@@ -12,7 +15,7 @@ pub async fn plan_local_undo(
     changes: &Changes,
     facts: &Facts,
     request: UndoRequest,
-) -> Result<Result<LocalUndo, NoWayBack>, String> {
+) -> HostResult<Result<LocalUndo, NoWayBack>> {
     let times = Times { passed_at: wall_clock(), failed_at: wall_clock(), ..Times::default() };
     let investigation = Arc::new(changes.investigation(facts, times).await?);
     let plan = |states: Vec<ServiceNow>| {
@@ -24,7 +27,7 @@ pub async fn plan_local_undo(
             Record { history, services, host, relations: host, planner }
                 .local_undo(&request, &states)
         });
-        async { planning.await.map_err(|error| error.to_string()) }
+        async { planning.await.map_err(HostError::from) }
     };
     // The record may not have their latest loads yet.
     let (planned, mut states) = (plan(Vec::new()).await?, Vec::new());
@@ -35,7 +38,7 @@ pub async fn plan_local_undo(
 }
 
 /// Puts the present files into the record.
-pub async fn record_now(changes: &Changes, facts: &Facts) -> Result<(), String> {
+pub async fn record_now(changes: &Changes, facts: &Facts) -> HostResult<()> {
     changes.scan(facts, true).await.map(drop)
 }
 
@@ -44,6 +47,6 @@ pub async fn keep_versions_as(
     changes: &Changes,
     name: String,
     all: &[Undo],
-) -> Result<PathBuf, String> {
+) -> HostResult<PathBuf> {
     changes.keep_versions_as(name, all).await
 }

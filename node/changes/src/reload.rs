@@ -6,6 +6,7 @@ use node_disk::{
     file_names::{path_of, read_with_names},
 };
 use node_system::{
+    HostError, HostResult,
     access::Writer,
     environment::Environment,
     facts::Facts,
@@ -56,13 +57,13 @@ pub(super) async fn test(
     facts: &Facts,
     unit: &str,
     service: &Service,
-) -> Result<Option<String>, String> {
+) -> HostResult<Option<String>> {
     let (state, mut roots) = (facts.systemd().unit(unit).await?, service.roots.clone());
     roots.retain(|root| !service.served.contains(&root.path));
     let command = run_blocking(move || {
         test_command(&state, &variables_of(&state)?).filter(|_| state.user.is_empty())
     });
-    let Some(command) = command.await.map_err(|error| error.to_string())? else { return Ok(None) };
+    let Some(command) = command.await? else { return Ok(None) };
     let writers = run_blocking(move || {
         let walk = Walk::of(&roots, &[]);
         let files =
@@ -70,7 +71,7 @@ pub(super) async fn test(
         let all = files.map(|(path, _)| (path.clone(), Writer::of(&path_of(path))));
         Vec::from_iter(all.filter(|(_, writer)| *writer != Writer::Agent))
     });
-    let writers = writers.await.map_err(|error| error.to_string())?;
+    let writers = writers.await?;
     let writer = writers.iter().fold(Writer::Agent, |all, (_, one)| all.and(*one));
     let ran = run([writer.command(), command].concat(), TEST_WITHIN).await;
     let lines = log_lines::new_lines(&ran.output, "", "");
@@ -95,7 +96,7 @@ pub(super) async fn load(
     service: &Service,
     restored: &[Undo],
     edited_at: Option<SystemTime>,
-) -> Result<Option<String>, String> {
+) -> HostResult<Option<String>> {
     let loaded =
         restored.iter().filter(|it| !it.keeps_content() && !service.only_accesses(&it.path));
     let has_package = restored
@@ -115,7 +116,7 @@ pub(super) async fn load(
         // Its unit has the same files.
         return Ok(None);
     } else if service.is_container {
-        let container = Container::find(name, None).await.map_err(|error| error.to_string())?;
+        let container = Container::find(name, None).await?;
         let history = facts.services().get(&container.id());
         let is_stopped =
             container.has_ended() && (history.was_stopped != Some(false) || history.was_killed);
@@ -125,7 +126,7 @@ pub(super) async fn load(
         {
             return Ok(None);
         }
-        return container.restart().await.map(Some).map_err(|error| error.to_string());
+        return container.restart().await.map(Some).map_err(HostError::from);
     }
     if role == Some(Role::Unit) {
         facts.systemd().reload().await?;
@@ -138,7 +139,7 @@ pub(super) async fn load(
     }
     // A test may need the folders that only exist while its unit runs. The start of any other unit is its test.
     if runs && let Some(error) = test(facts, name, service).await? {
-        return Err(format!("the configuration of {name} fails its test: {error}"));
+        return Err(format!("the configuration of {name} fails its test: {error}").into());
     }
     // A reload doesn't take back all that a start has loaded, such as the port of a database.
     let runs_for = uptime().saturating_sub(unit.state.started());
@@ -167,7 +168,7 @@ async fn load_program(
     name: &str,
     has_restored_file: bool,
     may_run: impl Fn(&ServiceHistory) -> bool,
-) -> Result<Option<String>, String> {
+) -> HostResult<Option<String>> {
     facts.forget();
     let found = match ProgramService::read(facts, name).await {
         // A manager that has just been restarted starts it anyway.

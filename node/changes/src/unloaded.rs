@@ -19,6 +19,7 @@ use node_disk::{
     file_names::{path_of, text_of},
 };
 use node_system::{
+    HostError, HostResult,
     facts::{Facts, installed::is_as_shipped, service_memory::wall_clock},
     managers::systemd::service::named_files,
     services::{
@@ -57,7 +58,7 @@ pub async fn unloaded_edit(
     target: &Target,
     configuration: &[String],
     undone: &BTreeSet<String>,
-) -> Result<Option<Unloaded>, String> {
+) -> HostResult<Option<Unloaded>> {
     let (name, private) = (target.name().to_owned(), changes.private.clone());
     let service = match changes.known_service(&name) {
         Some(service) => service,
@@ -75,10 +76,9 @@ pub async fn unloaded_edit(
         newer.add_named(&of_start, times.code)?;
         newer.add_named(&of_reload, times.settings)?;
         newer.files.retain(|path, _| !service.written.contains(path) && !is_log_path(path));
-        Ok::<_, String>((newer, service, private))
+        Ok::<_, HostError>((newer, service, private))
     });
-    let (Newer { files: newer, needs_record }, service, private) =
-        search.await.map_err(|error| error.to_string())??;
+    let (Newer { files: newer, needs_record }, service, private) = search.await??;
     if newer.is_empty() && !needs_record {
         return Ok(None);
     }
@@ -108,7 +108,7 @@ pub async fn unloaded_edit(
         let found = all.find(|it| !is_packaged(it) && !is_as_shipped(it));
         Ok(found.map(|it| Unloaded::Change(it.to_owned())))
     });
-    search.await.map_err(|error| error.to_string())?
+    search.await?
 }
 
 impl Changes {
@@ -131,7 +131,7 @@ impl Changes {
 }
 
 /// For a service that the record doesn't know yet. Its manager still names most of its files.
-async fn examine(facts: &Facts, target: &Target, private: &[PathBuf]) -> Result<Service, String> {
+async fn examine(facts: &Facts, target: &Target, private: &[PathBuf]) -> HostResult<Service> {
     let (proc, private) = (facts.places().proc.clone(), private.to_vec());
     let mut service = Service::default();
     let found = match target {
@@ -151,9 +151,9 @@ async fn examine(facts: &Facts, target: &Target, private: &[PathBuf]) -> Result<
             })
             .await
         }
-        Target::Program(_) => return Err("its files are not known yet".to_owned()),
+        Target::Program(_) => return Err("its files are not known yet".to_owned().into()),
     };
-    found.map_err(|error| error.to_string())
+    found.map_err(HostError::from)
 }
 
 fn load_times(facts: &Facts, target: &Target, service: &Service) -> LoadTimes {
@@ -181,7 +181,7 @@ fn load_times(facts: &Facts, target: &Target, service: &Service) -> LoadTimes {
 
 impl Newer {
     /// This call blocks.
-    fn of_roots(service: &Service, times: LoadTimes, private: &[PathBuf]) -> Result<Self, String> {
+    fn of_roots(service: &Service, times: LoadTimes, private: &[PathBuf]) -> HostResult<Self> {
         let is_loaded = |it: &&Root| {
             matches!(it.scope, Scope::Tree | Scope::Application)
                 && !service.served.contains(&it.path)
@@ -211,7 +211,7 @@ impl Newer {
     }
 
     /// This call blocks.
-    fn add_named(&mut self, patterns: &[String], loaded: Timestamp) -> Result<(), String> {
+    fn add_named(&mut self, patterns: &[String], loaded: Timestamp) -> HostResult<()> {
         let since = UNIX_EPOCH + loaded.since(Timestamp::default());
         for (path, file) in configuration::changed(patterns, since)? {
             self.add(text_of(path), &file, loaded, true);

@@ -2,6 +2,7 @@
 
 use node_disk::blocking::run_blocking;
 use node_system::{
+    HostResult,
     facts::{
         Facts,
         processes::{self, Process},
@@ -30,7 +31,7 @@ pub(crate) struct Gaps {
 }
 
 /// `checks` are those of this host. Until a mesh has recipes, `discover` offers them, so their services count as watched.
-pub(crate) async fn gaps(facts: &Facts, checks: &[Check]) -> Result<Gaps, String> {
+pub(crate) async fn gaps(facts: &Facts, checks: &[Check]) -> HostResult<Gaps> {
     let of_programs = checks.iter().filter(|it| matches!(it.probe, Probe::Program(_)));
     let patterns = Vec::from_iter(of_programs.filter_map(|it| Some(it.items()?.pattern)));
     let (names, mut notes) = programs::names(facts, &patterns).await?;
@@ -90,7 +91,7 @@ pub(crate) async fn gaps(facts: &Facts, checks: &[Check]) -> Result<Gaps, String
         known.extend(members.iter().flat_map(|it| it.pids(&proc)));
         known.extend([1, std::process::id().cast_signed()]);
         let mut gaps = Gaps { notes, ..Gaps::default() };
-        let mut all = processes::list(&proc).map_err(|error| error.to_string())?;
+        let mut all = processes::list(&proc)?;
         let mounts = |pid: &i32| proc.join(format!("{pid}/ns/mnt")).read_link().ok();
         let read = BTreeSet::from_iter(servers.iter().filter_map(mounts));
         let unread = all.iter().filter(|it| {
@@ -129,7 +130,7 @@ pub(crate) async fn gaps(facts: &Facts, checks: &[Check]) -> Result<Gaps, String
         gaps.add(&proc, &all, has_systemd);
         Ok(gaps)
     });
-    search.await.map_err(|error| error.to_string())?
+    search.await?
 }
 
 impl Gaps {

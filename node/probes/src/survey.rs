@@ -6,7 +6,7 @@ use crate::{
 };
 use node_disk::blocking::run_blocking;
 use node_system::{
-    crontabs,
+    HostResult, crontabs,
     facts::{
         Facts,
         filesystems::percent,
@@ -105,7 +105,7 @@ impl Unwatched {
 }
 
 /// `checks` are those of this host.
-pub async fn take(facts: &Facts, checks: &[Check]) -> Result<Survey, String> {
+pub async fn take(facts: &Facts, checks: &[Check]) -> HostResult<Survey> {
     let before = cpu_ticks(facts, CpuTime::Busy);
     tokio::time::sleep(CPU_SAMPLE).await;
     let ticks = before.ok().zip(cpu_ticks(facts, CpuTime::Busy).ok());
@@ -130,9 +130,7 @@ pub async fn take(facts: &Facts, checks: &[Check]) -> Result<Survey, String> {
     let mut unwatched = Vec::from_iter((!has_systemd).then_some(Unwatched::NoSystemd));
     unwatched.extend(gone);
     let ports = Vec::from_iter(ports.map(|(port, program)| Unwatched::Port { port, program }));
-    unwatched.extend(
-        run_blocking(|| Vec::from_iter(cron_jobs())).await.map_err(|error| error.to_string())?,
-    );
+    unwatched.extend(run_blocking(|| Vec::from_iter(cron_jobs())).await?);
     unwatched.extend(ports);
     let rest =
         unwatched.len().saturating_sub(UNWATCHED_MAX) + notes.len().saturating_sub(UNWATCHED_MAX);

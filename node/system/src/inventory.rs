@@ -3,6 +3,7 @@
 pub use crate::services::listeners::Listeners;
 
 use crate::{
+    HostResult,
     facts::{Facts, processes, sockets},
     managers::engines,
     sites,
@@ -128,12 +129,12 @@ pub fn is_plain(value: &str, signs: &str) -> bool {
         && value.chars().all(|c| c.is_ascii_alphanumeric() || signs.contains(c))
 }
 
-fn add_listeners(proc: &Path, services: &mut BTreeMap<String, Listeners>) -> Result<(), String> {
+fn add_listeners(proc: &Path, services: &mut BTreeMap<String, Listeners>) -> HostResult<()> {
     let listening = sockets::listeners(proc).into_iter().map(|(socket, _)| socket);
     let tcp: BTreeMap<u64, SocketAddr> =
         listening.map(|socket| (socket.inode, socket.local)).collect();
     let unix = sockets::listening_paths(proc);
-    for process in processes::list(proc).map_err(|error| error.to_string())? {
+    for process in processes::list(proc)? {
         let unit = processes::unit_of(proc, process.pid);
         let Some(service) = unit.and_then(|unit| services.get_mut(&unit)) else { continue };
         for inode in sockets::held_by(proc, process.pid) {

@@ -19,6 +19,7 @@ pub mod connection;
 pub mod crontabs;
 pub mod descriptor;
 pub mod environment;
+mod error;
 pub mod escaping;
 pub mod facts;
 pub mod http_client;
@@ -34,3 +35,5 @@ pub mod services;
 pub mod sites;
 pub mod templates;
 pub mod words;
+
+pub use error::{HostError, HostResult};

@@ -48,9 +48,9 @@ pub enum Fact<T> {
     Known(T),
 }
 
-impl<T> From<Result<T, String>> for Fact<T> {
-    fn from(result: Result<T, String>) -> Self {
-        result.map_or_else(Self::Unknown, Self::Known)
+impl<T, E: ToString> From<Result<T, E>> for Fact<T> {
+    fn from(result: Result<T, E>) -> Self {
+        result.map_or_else(|why| Self::Unknown(why.to_string()), Self::Known)
     }
 }
 

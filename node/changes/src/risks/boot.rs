@@ -7,7 +7,7 @@ use super::{
 use crate::{holders::filesystem_of, loads::before_now, scan::time_of};
 use node_disk::file_names::matching;
 use node_system::{
-    crontabs,
+    HostResult, crontabs,
     facts::{Facts, filesystems::Filesystem, mounts},
     managers::systemd::UnitState,
     services::uptime,
@@ -91,7 +91,7 @@ impl Boot {
 }
 
 impl Look<'_> {
-    pub(super) async fn boot_risks(&self, running: &[Running]) -> Result<Vec<Risk>, String> {
+    pub(super) async fn boot_risks(&self, running: &[Running]) -> HostResult<Vec<Risk>> {
         if running.is_empty() || !self.facts.places().systemd.exists() {
             return Ok(Vec::new());
         }
@@ -134,7 +134,7 @@ impl Look<'_> {
         Ok(risks)
     }
 
-    async fn starter(&self, unit: &UnitState, depth: u32) -> Result<Starter, String> {
+    async fn starter(&self, unit: &UnitState, depth: u32) -> HostResult<Starter> {
         let mut clients = Vec::new();
         for name in unit.clients().filter(|_| depth < DEPTH_MAX && !unit.is_called()) {
             let client = self.unit(name).await?;
@@ -149,7 +149,7 @@ impl Look<'_> {
         })
     }
 
-    async fn gap_of_start(&self, one: &Running, boot: &Boot) -> Result<Option<BootGap>, String> {
+    async fn gap_of_start(&self, one: &Running, boot: &Boot) -> HostResult<Option<BootGap>> {
         let service = &one.service;
         let gap = match &one.unit {
             // A job that someone has started is not meant to come back.
@@ -194,7 +194,7 @@ impl Look<'_> {
         one: &Running,
         boot: &Boot,
         all: &[Filesystem],
-    ) -> Result<Option<BootGap>, String> {
+    ) -> HostResult<Option<BootGap>> {
         let service = &one.service;
         let paths = service.roots.iter().map(|it| &it.path).chain(&service.folders);
         let paths = paths.chain(service.written.iter().filter(|_| !service.is_container));
@@ -230,7 +230,7 @@ impl Look<'_> {
 }
 
 /// systemd waits for such a device, and then opens an emergency shell. A container has no devices, so it is left out.
-pub(super) async fn missing_devices(facts: &Facts) -> Result<Vec<Risk>, String> {
+pub(super) async fn missing_devices(facts: &Facts) -> HostResult<Vec<Risk>> {
     let mounted = facts.filesystems().await.as_ref().clone()?;
     let is_container = Path::new("/run/systemd/container").exists();
     let fstab = blocking(|| text_of([PathBuf::from("/etc/fstab")].into_iter())).await?;

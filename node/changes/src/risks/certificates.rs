@@ -6,7 +6,7 @@ use super::{
 };
 use futures::{StreamExt, stream};
 use node_system::{
-    access, certificates::Trust, facts::service_memory::wall_clock, inventory,
+    HostResult, access, certificates::Trust, facts::service_memory::wall_clock, inventory,
     managers::systemd::journal, services::uptime, sites,
 };
 use protocol::{
@@ -66,7 +66,7 @@ impl Findings {
         &mut self,
         look: &Look<'_>,
         running: &[Running],
-    ) -> Result<Vec<Risk>, String> {
+    ) -> HostResult<Vec<Risk>> {
         let load = running.iter().filter_map(|it| it.service.loads().last()).max().copied();
         let is_fresh = self.asked.is_some_and(|(at, known)| {
             uptime() < at + ASK_EVERY
@@ -79,7 +79,7 @@ impl Findings {
     }
 }
 
-async fn ports(look: &Look<'_>, running: &[Running]) -> Result<Vec<Port>, String> {
+async fn ports(look: &Look<'_>, running: &[Running]) -> HostResult<Vec<Port>> {
     let port = |subject: String, name, address, service: &str, is_container: bool| {
         let tool =
             if is_container { ["docker", "restart"] } else { ["systemctl", "reload-or-restart"] };
@@ -121,7 +121,7 @@ async fn chain_at(address: SocketAddr, name: Option<String>) -> Option<Chain> {
     chain
 }
 
-async fn risks(look: &Look<'_>, running: &[Running]) -> Result<Vec<Risk>, String> {
+async fn risks(look: &Look<'_>, running: &[Running]) -> HostResult<Vec<Risk>> {
     let asking = stream::iter(ports(look, running).await?).map(|port| async move {
         chain_at(port.address, port.name.clone()).await.map(|it| (Some(port), it))
     });
@@ -208,7 +208,7 @@ fn parsed(chain: &Chain, is_root: impl Fn(&[u8]) -> bool) -> Vec<Certificate> {
 }
 
 /// The latest line that has an error and the name.
-async fn renewal_error(name: &str, port: Option<&Port>) -> Result<Option<String>, String> {
+async fn renewal_error(name: &str, port: Option<&Port>) -> HostResult<Option<String>> {
     let since = protocol_changes::earlier(wall_clock(), ERRORS_COUNT_FOR);
     let mut text = String::new();
     if let Some(port) = port.filter(|it| it.service.ends_with(".service")) {

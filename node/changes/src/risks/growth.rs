@@ -6,6 +6,7 @@ use super::{
 };
 use crate::holders;
 use node_system::{
+    HostError, HostResult,
     facts::{FRESH, filesystems::Filesystem, load::memory_use, mounts},
     managers::engines::listing,
     services::usage::memory_of,
@@ -72,7 +73,7 @@ impl Forecasts {
         look: &Look<'_>,
         running: &[Running],
         Now { mono: now, wall }: Now,
-    ) -> Result<Vec<Risk>, String> {
+    ) -> HostResult<Vec<Risk>> {
         if self.known.as_ref().is_some_and(|(_, at, _)| now < *at + MEASURE_EVERY) {
             return Ok(self.risks.clone());
         }
@@ -84,7 +85,7 @@ impl Forecasts {
             let (mut growth, _, mut saved_at) =
                 known.unwrap_or_else(|| (store.load(FILE), now, now));
             let proc = &facts.places().proc;
-            let points = mounts::mount_points(proc, |_| true).map_err(|error| error.to_string())?;
+            let points = mounts::mount_points(proc, |_| true)?;
             let (used_percent, kilobytes) = memory_use(&facts)?;
             let available =
                 kilobytes * 1_024 / 100 * u64::from(100_u32.saturating_sub(used_percent));
@@ -107,7 +108,7 @@ impl Forecasts {
                     tracing::info!(%error, "the trends of this host can't be saved");
                 }
             }
-            Ok::<_, String>((Some((growth, now, saved_at)), risks))
+            Ok::<_, HostError>((Some((growth, now, saved_at)), risks))
         });
         (self.known, self.risks) = measuring.await??;
         Ok(self.risks.clone())

@@ -1,7 +1,7 @@
 //! The circumstances of one look, which all its parts share.
 
 use crate::Changes;
-use node_system::{facts::Facts, secrets::Mask};
+use node_system::{HostError, HostResult, facts::Facts, secrets::Mask};
 
 /// Whether programs may run, and what their output must not show.
 #[derive(Debug, Clone)]
@@ -32,6 +32,6 @@ pub(super) fn command_line(words: &[&str]) -> String {
 
 pub(super) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
-) -> Result<T, String> {
-    node_disk::blocking::run_blocking(work).await.map_err(|error| error.to_string())
+) -> HostResult<T> {
+    node_disk::blocking::run_blocking(work).await.map_err(HostError::from)
 }

@@ -23,6 +23,7 @@ pub use look::TestPolicy;
 use crate::{Changes, loads};
 use look::{Look, Occasion};
 use node_system::{
+    HostResult,
     facts::{Facts, service_memory::wall_clock},
     services::uptime,
 };
@@ -62,7 +63,7 @@ impl RiskSearch {
         &self,
         (changes, facts): (&Changes, &Facts),
         policy: impl FnOnce() -> TestPolicy,
-    ) -> Result<Option<Vec<Risk>>, String> {
+    ) -> HostResult<Option<Vec<Risk>>> {
         let (mut memory, now) = (self.memory.lock().await, uptime());
         let saved_at = changes.store.saved_at();
         let is_due = memory.latest.is_none_or(|(at, seen)| {
@@ -84,7 +85,7 @@ impl RiskSearch {
         &self,
         (changes, facts): (&Changes, &Facts),
         policy: &TestPolicy,
-    ) -> Result<Outlook, String> {
+    ) -> HostResult<Outlook> {
         facts.refresh();
         let (mut memory, services) = (self.memory.lock().await, changes.services());
         let look = Look { changes, facts, policy, occasion: Occasion::Asked };
@@ -103,7 +104,7 @@ impl RiskSearch {
         (changes, facts): (&Changes, &Facts),
         policy: &TestPolicy,
         name: &str,
-    ) -> Result<Option<Risk>, String> {
+    ) -> HostResult<Option<Risk>> {
         let (mut memory, mut services) = (self.memory.lock().await, changes.services());
         services.retain(|known, _| known == name || known.strip_suffix(".service") == Some(name));
         let look = Look { changes, facts, policy, occasion: Occasion::Asked };
@@ -113,7 +114,7 @@ impl RiskSearch {
 }
 
 impl Look<'_> {
-    async fn at_all(&self, memory: &mut Memory, services: Services) -> Result<Outlook, String> {
+    async fn at_all(&self, memory: &mut Memory, services: Services) -> HostResult<Outlook> {
         let (running, mut found) = (self.running(services).await?, Outlook::default());
         memory.tests.keep_only(&running);
         self.at_services(&running, &mut memory.tests, &mut found).await?;
@@ -129,7 +130,7 @@ impl Look<'_> {
         running: &[Running],
         tests: &mut own_tests::Results,
         found: &mut Outlook,
-    ) -> Result<(), String> {
+    ) -> HostResult<()> {
         let Outlook { risks, unchecked } = Box::pin(self.next_starts(running, tests)).await?;
         found.risks.extend(risks);
         found.unchecked.extend(unchecked);

@@ -9,7 +9,7 @@ use crate::{
     lookup::Lookup,
     store::{HISTORY, Store},
 };
-use node_system::access;
+use node_system::{HostResult, access};
 use protocol::types::time::Timestamp;
 use protocol_changes::{History, NextStart, Outlook, Services, StartHost};
 use rustls_pki_types::{CertificateDer, pem::PemObject};
@@ -95,7 +95,7 @@ impl Look<'_> {
         &self,
         running: &[Running],
         results: &mut Results,
-    ) -> Result<Outlook, String> {
+    ) -> HostResult<Outlook> {
         let (store, services) = (self.changes.store.clone(), self.changes.services());
         let all = running.to_vec();
         let (record, all) = blocking(move || {

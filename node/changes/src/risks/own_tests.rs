@@ -14,6 +14,7 @@ use crate::{
     scan::{Found, Walk, time_of},
 };
 use node_system::{
+    HostResult,
     access::Writer,
     facts::{FRESH, processes},
     managers::{
@@ -251,7 +252,7 @@ impl Results {
         look: &Look<'_>,
         one: &Running,
         rewritten: Vec<(String, String)>,
-    ) -> Result<(Vec<OwnTest>, Vec<String>), String> {
+    ) -> HostResult<(Vec<OwnTest>, Vec<String>)> {
         if !look.policy.may_run {
             return Ok(Default::default());
         }

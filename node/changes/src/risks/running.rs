@@ -2,6 +2,7 @@
 
 use super::look::{Look, Occasion, blocking};
 use node_system::{
+    HostResult,
     access::{self, Writer},
     facts::FRESH,
     managers::{engines::listing, program_service::ProgramService, systemd::UnitState},
@@ -33,14 +34,14 @@ pub(super) struct Running {
 }
 
 impl Look<'_> {
-    pub(super) async fn unit(&self, name: &str) -> Result<Arc<UnitState>, String> {
+    pub(super) async fn unit(&self, name: &str) -> HostResult<Arc<UnitState>> {
         Ok(match self.occasion {
             Occasion::Routine => self.facts.systemd().known_unit(name).await?,
             Occasion::Asked | Occasion::Discovery => self.facts.systemd().unit(name).await?,
         })
     }
 
-    pub(super) async fn running(&self, services: Services) -> Result<Vec<Running>, String> {
+    pub(super) async fn running(&self, services: Services) -> HostResult<Vec<Running>> {
         let mut all = Vec::new();
         for (name, service) in services {
             let (service, pids, needed) = (Arc::new(service), Vec::new(), Vec::new());
@@ -64,7 +65,7 @@ impl Look<'_> {
         blocking(move || all.into_iter().map(with_pids).collect()).await
     }
 
-    async fn running_unit(&self, one: Running) -> Result<Option<(Running, Members)>, String> {
+    async fn running_unit(&self, one: Running) -> HostResult<Option<(Running, Members)>> {
         let unit = self.unit(&one.name).await?;
         let needed =
             unit.needed_paths().into_iter().map(|(role, it)| (role, it.to_owned())).collect();
@@ -83,7 +84,7 @@ impl Look<'_> {
         Some((Running { gap, ..one }, found.members()))
     }
 
-    async fn running_container(&self, one: Running) -> Result<Option<(Running, Members)>, String> {
+    async fn running_container(&self, one: Running) -> HostResult<Option<(Running, Members)>> {
         let all = listing::all(self.facts, FRESH).await;
         let listed = all.as_ref().as_ref()?.named(&one.name).filter(|it| it.details.runs());
         let Some(listed) = listed else { return Ok(None) };

@@ -100,13 +100,12 @@ impl SandboxRun {
         is_container: &(dyn Fn(&str) -> bool + Sync),
     ) -> TestRun {
         let proc = proc.to_owned();
-        let points =
-            blocking(move || mounts::points_with_files(&proc).map_err(|it| it.to_string()));
+        let points = blocking(move || Ok(mounts::points_with_files(&proc)?));
         let points = match points.await.flatten() {
             Ok(all) => Vec::from_iter(
                 all.iter().filter_map(|it| it.to_str()).map(str::to_owned).take(MOUNTS_MAX),
             ),
-            Err(why) => return TestRun::Impossible(why),
+            Err(why) => return TestRun::Impossible(why.to_string()),
         };
         let mut hosts = String::new();
         for _ in 0..NAMES_MAX {

@@ -204,7 +204,7 @@ pub(crate) async fn investigate_check(
 ) -> Result<Option<Explanation>, String> {
     let Some(mut symptom) = symptom_of(daemon, name) else { return Ok(None) };
     symptom.hosts = super::host_names::of(daemon);
-    Box::pin(daemon.host.changes.investigate(&daemon.host.facts, symptom, false)).await.map(Some)
+    Ok(Some(Box::pin(daemon.host.changes.investigate(&daemon.host.facts, symptom, false)).await?))
 }
 
 /// Investigates a check now, also on the servers that its service uses. `None` if no restart could help.

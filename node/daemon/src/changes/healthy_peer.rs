@@ -82,5 +82,5 @@ pub(crate) async fn answer(
             false => CompareResponse { lines: it.lines(&services, &wanted), ..Default::default() },
         },
     );
-    comparing.await
+    Ok(comparing.await?)
 }

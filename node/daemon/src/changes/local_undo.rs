@@ -54,7 +54,7 @@ pub(crate) async fn run(
     let result = restoration.run(format!("by-hand-{change}"), None).await;
     // The next `hearten undo` can then take this one back, even after a further edit.
     if let Err(why) = record_now(&daemon.host.changes, &daemon.host.facts).await {
-        tracing::info!(why, "only the next scan records this undo");
+        tracing::info!(%why, "only the next scan records this undo");
     }
     result.map_err(|error| match error {
         StepError::Declined { reason, .. } => conflict(&reason),

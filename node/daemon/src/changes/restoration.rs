@@ -140,12 +140,12 @@ impl Restoration<'_> {
         let (put_back, error) = changes.restore(&reversed).await;
         let loaded = match other_edit {
             Ok(None) => changes.load(facts, &self.involved, &put_back, edited_at).await,
-            Ok(Some(path)) => Err(format!("{path} was edited meanwhile")),
+            Ok(Some(path)) => Err(format!("{path} was edited meanwhile").into()),
             Err(why) => Err(why),
         };
         // A service that couldn't start before fails here again.
         if let Err(why) = loaded {
-            tracing::info!(why, "a service has not loaded the files that were put back");
+            tracing::info!(%why, "a service has not loaded the files that were put back");
         }
         error.map_or("the replaced version is back".to_owned(), |why| {
             format!("not all is put back ({why})")

@@ -51,7 +51,7 @@ pub(super) async fn keep_looking(daemon: &Daemon) {
                 let risks = redacted(daemon, risks);
                 report_risks(&mut daemon.agent(), &risks);
             }
-            Err(why) => tracing::info!(why, "could not look for risks on this host"),
+            Err(why) => tracing::info!(%why, "could not look for risks on this host"),
         }
     }
 }

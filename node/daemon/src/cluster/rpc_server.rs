@@ -201,7 +201,7 @@ async fn answer(daemon: &Daemon, from: PeerId, ask: PeerRequest) -> Result<PeerR
         PeerRequest::Socket(SocketRequest { host, port, is_http }) => {
             crate::steps::local_pause::tell_checks(daemon);
             let state = node_probes::checks::socket_state(&daemon.host.facts, host, port, is_http);
-            Box::pin(state).await.map(PeerResponse::Socket)
+            Box::pin(state).await.map(PeerResponse::Socket).map_err(String::from)
         }
         PeerRequest::Survey(request) => {
             Box::pin(surveys::own(daemon, &request)).await.map(PeerResponse::Survey)

@@ -76,7 +76,7 @@ async fn disk(daemon: &Daemon) -> Measured {
     let space = daemon.host.facts.space(&daemon.data).await;
     let used_percent = match space.as_ref() {
         Ok(space) => space.used_percent,
-        Err(reason) => return Measured::Nothing(reason.clone()),
+        Err(reason) => return Measured::Nothing(reason.to_string()),
     };
     let data = daemon.data.clone();
     let written = run_blocking(move || write_something(&data)).await;

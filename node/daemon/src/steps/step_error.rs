@@ -1,5 +1,6 @@
 //! Why a step of `hearten repair` has not succeeded.
 
+use node_system::HostError;
 use protocol::{formats::attempts::Declined, types::outcome::Outcome};
 use std::fmt::Display;
 
@@ -35,5 +36,11 @@ impl StepError {
 impl From<String> for StepError {
     fn from(why: String) -> Self {
         Self::Failed(why)
+    }
+}
+
+impl From<HostError> for StepError {
+    fn from(error: HostError) -> Self {
+        Self::Failed(error.to_string())
     }
 }

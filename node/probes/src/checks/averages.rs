@@ -1,7 +1,10 @@
 //! The `cpu` and `swap` checks, which judge the average over a period.
 
 use crate::checks::result::{CheckRun, limits_of};
-use node_system::facts::{Facts, filesystems::percent, load::cpu_ticks};
+use node_system::{
+    HostResult,
+    facts::{Facts, filesystems::percent, load::cpu_ticks},
+};
 use protocol::{
     document::{
         Check,
@@ -50,7 +53,7 @@ pub(super) async fn cpu(
     check: &Check,
     average: Average,
     of: CpuTime,
-) -> Result<CheckRun, String> {
+) -> HostResult<CheckRun> {
     let mut samples = facts.run_memory().lock::<Samples>(check).await;
     if samples.0.is_empty() {
         let (part, whole) = cpu_ticks(facts, of)?;
@@ -69,11 +72,7 @@ pub(super) async fn cpu(
     ))
 }
 
-pub(super) async fn swap(
-    facts: &Facts,
-    check: &Check,
-    average: Average,
-) -> Result<CheckRun, String> {
+pub(super) async fn swap(facts: &Facts, check: &Check, average: Average) -> HostResult<CheckRun> {
     let path = facts.places().proc.join("meminfo");
     let text = fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;
     let amount = |key| {

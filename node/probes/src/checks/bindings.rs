@@ -4,6 +4,7 @@
 
 use node_disk::blocking::run_blocking;
 use node_system::{
+    HostResult,
     facts::{Facts, systemd_units::Unit},
     inventory,
     managers::engines::{self, ContainerError},
@@ -12,22 +13,20 @@ use protocol::document::spec::EachSpec;
 use std::collections::BTreeSet;
 
 /// All things of the kind that the rule is about. The caller applies its patterns.
-pub(super) async fn candidates(facts: &Facts, each: &EachSpec) -> Result<Vec<String>, String> {
+pub(super) async fn candidates(facts: &Facts, each: &EachSpec) -> HostResult<Vec<String>> {
     if each.program.as_deref().is_some_and(|program| !inventory::is_installed(program)) {
         return Ok(Vec::new());
     }
     if !each.container.is_empty() {
         return match engines::running(None).await {
             Err(ContainerError::NoEngine) => Ok(Vec::new()),
-            found => {
-                Ok(with_known_containers(facts, None, found.map_err(|error| error.to_string())?))
-            }
+            found => Ok(with_known_containers(facts, None, found?)),
         };
     }
     if each.unit.is_empty() && each.timer.is_empty() {
         let search =
             if each.drive.is_empty() { inventory::certificates } else { inventory::drives };
-        let paths = run_blocking(search).await.map_err(|error| error.to_string())?;
+        let paths = run_blocking(search).await?;
         return Ok(paths.into_iter().filter(|path| inventory::is_plain(path, "/._@+-")).collect());
     }
     if !facts.places().systemd.exists() {

@@ -7,6 +7,7 @@ use super::{Judged, judged::Probed, listener};
 use crate::service_watch::targets;
 use node_disk::blocking::run_blocking;
 use node_system::{
+    HostResult,
     environment::Environment,
     facts::{Facts, service_memory::Sampled, sockets},
     managers::{
@@ -47,7 +48,7 @@ pub(super) async fn run<F: Future<Output = Probed>>(
     (check, name): (&Check, &str),
     environment: &Environment,
     probe: impl FnOnce(Check, Environment) -> F,
-) -> Result<BoundRun, String> {
+) -> HostResult<BoundRun> {
     let plain = |verdict, summary| {
         let judged = Finding { source: Source::Sockets, ..Finding::new(verdict, summary) }.into();
         BoundRun { judged, address: None }
@@ -111,7 +112,7 @@ async fn bind(
     facts: &Facts,
     check: &Check,
     unit: &UnitState,
-) -> Result<(UnitSockets, Option<BTreeMap<&'static str, String>>), String> {
+) -> HostResult<(UnitSockets, Option<BTreeMap<&'static str, String>>)> {
     let each = check.each.as_ref().filter(|_| !matches!(check.probe, Probe::Listener(_)));
     let sockets =
         UnitSockets::read(facts, unit, each.is_some_and(|it| !it.sockets.is_empty())).await?;
@@ -126,7 +127,7 @@ async fn bind(
 }
 
 /// The socket whose queue shows whether the service of a check accepts connections.
-pub async fn address_of(facts: &Facts, check: &Check) -> Result<Option<String>, String> {
+pub async fn address_of(facts: &Facts, check: &Check) -> HostResult<Option<String>> {
     let Some(name) = unit_of(check).filter(|_| is_bound(check)) else {
         return Ok(targets::address(&check.probe));
     };

@@ -36,7 +36,7 @@ pub(super) async fn probe_writable(facts: &Facts, check: &Check, probe: &DiskSpe
             Some((Verdict::Unknown, format!("but the agent may not write there: {error}")))
         }
         Ok(Err(error)) => Some((Verdict::Fail, format!("but it is not writable: {error}"))),
-        Err(why) => Some((Verdict::Unknown, why)),
+        Err(why) => Some((Verdict::Unknown, why.to_string())),
     })
 }
 
@@ -64,7 +64,8 @@ pub(super) async fn probe(facts: &Facts, check: &Check, probe: &DiskSpec) -> Che
             return CheckRun::new(Verdict::Fail, why.clone());
         }
         Ok(Usage::Broken(why)) => return CheckRun::new(Verdict::Fail, why.clone()),
-        Ok(Usage::Missing(why)) | Err(why) => return CheckRun::new(Verdict::Unknown, why.clone()),
+        Ok(Usage::Missing(why)) => return CheckRun::new(Verdict::Unknown, why.clone()),
+        Err(why) => return CheckRun::new(Verdict::Unknown, why.to_string()),
     };
     let used = probe.used.judge(space.used_percent);
     // Some file systems create inodes on demand and report a total of 0.
@@ -84,13 +85,12 @@ pub(super) async fn probe(facts: &Facts, check: &Check, probe: &DiskSpec) -> Che
 async fn abort_of(facts: &Facts, check: &Check, probe: &DiskSpec) -> Option<(Verdict, String)> {
     check.name.item().filter(|_| !probe.writable)?;
     let (proc, point) = (facts.places().proc.clone(), PathBuf::from(&probe.path));
-    let look =
-        move |(): &mut ()| mounts::has_aborted(&proc, &point).map_err(|error| error.to_string());
+    let look = move |(): &mut ()| mounts::has_aborted(&proc, &point).map_err(Into::into);
     match facts.run_memory().blocking(check, look).await {
         Ok(false) => None,
         Ok(true) => {
             Some((Verdict::Fail, "but it is read-only after an error: see `dmesg`".to_owned()))
         }
-        Err(why) => Some((Verdict::Unknown, why)),
+        Err(why) => Some((Verdict::Unknown, why.to_string())),
     }
 }

@@ -4,7 +4,7 @@ use super::file_content::Searches;
 use crate::checks::result::CheckRun;
 use node_disk::file_names::{Hidden, expand};
 use node_system::{
-    account,
+    HostResult, account,
     facts::{Facts, FileFacts},
 };
 use protocol::{
@@ -74,17 +74,17 @@ fn examine(
 }
 
 /// A file whose name contains a wildcard stands for itself.
-pub(super) fn matching(pattern: &str) -> Result<Vec<(PathBuf, Metadata)>, String> {
+pub(super) fn matching(pattern: &str) -> HostResult<Vec<(PathBuf, Metadata)>> {
     let error = match fs::metadata(pattern) {
         Ok(found) => return Ok(vec![(pattern.into(), found)]),
         Err(error) => error,
     };
     if !pattern.contains(['*', '?', '[']) || glob::Pattern::new(pattern).is_err() {
-        return Err(node_system::facts::places::why(Path::new(pattern), &error));
+        return Err(node_system::facts::places::why(Path::new(pattern), &error).into());
     }
     let paths: Result<Vec<_>, _> = expand(pattern, Hidden::Skipped).into_iter().collect();
     // A file can disappear meanwhile.
-    let paths = paths.map_err(|error| error.to_string())?.into_iter();
+    let paths = paths?.into_iter();
     Ok(paths.filter_map(|path| fs::metadata(&path).ok().map(|found| (path, found))).collect())
 }
 

@@ -7,6 +7,7 @@ use crate::checks::{
     volumes,
 };
 use node_system::{
+    HostResult,
     facts::{Facts, mounts},
     managers::{engines, programs, systemd::one_offs},
     sites,
@@ -24,13 +25,13 @@ pub(super) async fn list(
     facts: &Facts,
     check: &Check,
     items: ItemsSpec<'_>,
-) -> Result<(CheckRun, Vec<String>), String> {
+) -> HostResult<(CheckRun, Vec<String>)> {
     let mut problems = String::new();
     let (noun, mut names) = if let Some(each) = items.each {
         ("items", bindings::candidates(facts, each).await?)
     } else if let Probe::Container(probe) = items.probe {
         let socket = probe.socket.as_deref();
-        let names = engines::running(socket).await.map_err(|error| error.to_string())?;
+        let names = engines::running(socket).await?;
         ("containers", bindings::with_known_containers(facts, socket, names))
     } else if let Probe::Unit(_) | Probe::Listener(_) = items.probe {
         ("units", units(facts.units().await.as_ref().as_ref()?.iter()))

@@ -2,6 +2,7 @@
 
 use super::{Judged, processes};
 use node_system::{
+    HostError, HostResult,
     facts::{Facts, processes::unit_of},
     managers::{
         engines::{Container, ContainerError},
@@ -41,7 +42,7 @@ pub async fn consider_stop(facts: &Facts, check: &Check, launch: &Launch, judged
     match judged.run.verdict {
         Verdict::Pass | Verdict::Warn => {
             if let Err(why) = remember(facts, check, launch).await {
-                tracing::debug!(check = %check.name, why, "the manager of a service is not known");
+                tracing::debug!(check = %check.name, %why, "the manager of a service is not known");
             }
         }
         Verdict::Fail => match launch_facts(facts, check).await {
@@ -63,7 +64,7 @@ pub async fn consider_stop(facts: &Facts, check: &Check, launch: &Launch, judged
     }
 }
 
-async fn remember(facts: &Facts, check: &Check, launch: &Launch) -> Result<(), String> {
+async fn remember(facts: &Facts, check: &Check, launch: &Launch) -> HostResult<()> {
     let mut manager = None;
     for service in unit_of_process(facts, check).await?.iter().chain(&launch.service) {
         if manager.is_none() && record_if_running(facts, service).await? {
@@ -78,7 +79,7 @@ async fn remember(facts: &Facts, check: &Check, launch: &Launch) -> Result<(), S
 }
 
 /// The unit whose main process the check finds. A script of the user may have started it.
-async fn unit_of_process(facts: &Facts, check: &Check) -> Result<Option<ServiceName>, String> {
+async fn unit_of_process(facts: &Facts, check: &Check) -> HostResult<Option<ServiceName>> {
     let Probe::Process(probe) = &check.probe else { return Ok(None) };
     if !facts.places().systemd.exists() {
         return Ok(None);
@@ -91,10 +92,7 @@ async fn unit_of_process(facts: &Facts, check: &Check) -> Result<Option<ServiceN
 }
 
 /// Adds a run to the history of a service. Only then can its manager tell a crash from an old failure.
-pub(super) async fn record_if_running(
-    facts: &Facts,
-    service: &ServiceName,
-) -> Result<bool, String> {
+pub(super) async fn record_if_running(facts: &Facts, service: &ServiceName) -> HostResult<bool> {
     match service {
         ServiceName::Unit(_) if !facts.places().systemd.exists() => Ok(false),
         ServiceName::Unit(name) => match facts.active_unit(name).await? {
@@ -107,14 +105,14 @@ pub(super) async fn record_if_running(
     }
 }
 
-async fn container(facts: &Facts, name: &str) -> Result<Option<ContainerService>, String> {
+async fn container(facts: &Facts, name: &str) -> HostResult<Option<ContainerService>> {
     match ContainerService::read(facts, || Container::find(name, None)).await {
         Err(ContainerError::Missing(_) | ContainerError::NoEngine) => Ok(None),
-        found => found.map(Some).map_err(|error| error.to_string()),
+        found => found.map(Some).map_err(HostError::from),
     }
 }
 
-async fn launch_facts(facts: &Facts, check: &Check) -> Result<LaunchFacts, String> {
+async fn launch_facts(facts: &Facts, check: &Check) -> HostResult<LaunchFacts> {
     let seen = facts.services().get(&ServiceId::launch(&check.name));
     let manager = seen
         .expected

@@ -1,6 +1,7 @@
 //! The `listener` check: watches the ports of a unit without a connection, so no log gets a line.
 
 use node_system::{
+    HostResult,
     facts::{Facts, service_memory::Sampled},
     managers::systemd::UnitState,
     services::{listeners::UnitSockets, members},
@@ -43,7 +44,7 @@ pub(super) fn names_its_units(each: &EachSpec) -> bool {
 }
 
 /// Those of the units that have a port, or had one.
-pub(super) async fn with_ports(facts: &Facts, names: Vec<String>) -> Result<Vec<String>, String> {
+pub(super) async fn with_ports(facts: &Facts, names: Vec<String>) -> HostResult<Vec<String>> {
     if names.is_empty() {
         return Ok(names);
     }

@@ -4,8 +4,9 @@ use super::{log_file::LogFile, masking::UNMASKED_BYTES_MAX};
 use crate::checks::result::CheckRun;
 use node_net::identity::token;
 use node_system::{
+    HostError, HostResult,
     environment::Environment,
-    facts::{Facts, places::why},
+    facts::Facts,
     process::{self, RunOptions, bounded_output::beginning},
 };
 use protocol::{
@@ -45,7 +46,7 @@ pub(super) async fn probe(
     check: &Check,
     probe: &LogSpec,
     environment: &Environment,
-) -> Result<CheckRun, String> {
+) -> HostResult<CheckRun> {
     let mut journal = (Vec::new(), false);
     if let LogSource::Journal(unit) = &probe.source {
         let mut followed = facts.run_memory().lock::<Followed>(check).await;
@@ -54,7 +55,8 @@ pub(super) async fn probe(
             if is_unknown(facts, unit, check).await {
                 return Err(format!(
                     "there is no unit {unit}, and the journal has no line of it: correct its name"
-                ));
+                )
+                .into());
             }
             followed.has_unit = true;
         }
@@ -75,9 +77,10 @@ pub(super) async fn probe(
             take(line);
         }
         let has_skipped = match &probe.source {
-            LogSource::File(path) => {
-                followed.file.read(path, &mut take).map_err(|error| why(Path::new(path), &error))
-            }
+            LogSource::File(path) => followed
+                .file
+                .read(path, &mut take)
+                .map_err(|error| HostError::of_file(Path::new(path), error)),
             LogSource::Journal(_) => Ok(has_skipped),
         };
         followed.matches.extend((count > 0).then(|| (Instant::now(), count)));
@@ -155,7 +158,7 @@ async fn read_journal(
     cursor: &mut Option<String>,
     unit: Option<&str>,
     check: &Check,
-) -> Result<(Vec<String>, bool), String> {
+) -> HostResult<(Vec<String>, bool)> {
     let mut argv: Vec<String> = [
         "journalctl",
         "--no-pager",
@@ -188,12 +191,12 @@ async fn read_journal(
     )
     .await;
     if !ran.end.is_success() {
-        return Err(format!("journalctl: {} {}", ran.end, ran.errors.trim()));
+        return Err(format!("journalctl: {} {}", ran.end, ran.errors.trim()).into());
     }
     let before = cursor.clone();
     let parsed = node_disk::blocking::run_blocking(move || entries(&ran.output, before)).await;
-    let (messages, has_skipped, last) = parsed.map_err(|error| error.to_string())?;
-    *cursor = Some(last.ok_or("the journal is empty, or the agent may not read it")?);
+    let (messages, has_skipped, last) = parsed?;
+    *cursor = Some(last.ok_or("the journal is empty, or the agent may not read it".to_owned())?);
     Ok((messages, has_skipped))
 }
 

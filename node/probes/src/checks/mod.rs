@@ -68,6 +68,7 @@ pub use {bound_probe::address_of, judged::Judged};
 use crate::{plugins as plugin, service_watch::targets};
 use bound_probe::BoundRun;
 use node_system::{
+    HostError, HostResult,
     environment::Environment,
     facts::shortage::{self, Shortage},
     process::bounded_output::beginning,
@@ -190,7 +191,7 @@ async fn judge(check: &Check, environment: &Environment, tools: &Tools, mask: &M
             let probed = Box::pin(probe(check, environment, tools, mask)).await;
             let name = watched.as_ref().map_or("", ServiceName::as_str);
             let judged = service::of_container(facts, (check, name), environment, probed.into());
-            return judged.await.map_err(|error| error.to_string());
+            return judged.await.map_err(HostError::from);
         };
         service::accept(facts, &ServiceId::unit(&name), environment);
         let bound = if bound_probe::is_bound(check) {
@@ -206,7 +207,7 @@ async fn judge(check: &Check, environment: &Environment, tools: &Tools, mask: &M
     };
     let limit = check.timeout + STATE_WITHIN;
     let judged =
-        time::timeout(limit, judged).await.unwrap_or_else(|_elapsed| Err(timed_out(limit)));
+        time::timeout(limit, judged).await.unwrap_or_else(|_elapsed| Err(timed_out(limit).into()));
     judged.unwrap_or_else(|why| {
         let finding =
             Finding::new(Verdict::Unknown, format!("the state of the service is unknown: {why}"));
@@ -253,8 +254,8 @@ async fn probe(
         Probe::Unit(unit) => {
             // A slow systemd says nothing about the unit.
             let found = time::timeout(limit, systemd_unit::probe(facts, check, unit)).await;
-            let found =
-                found.unwrap_or_else(|_elapsed| Err(format!("systemd {}", timed_out(limit))));
+            let found = found
+                .unwrap_or_else(|_elapsed| Err(format!("systemd {}", timed_out(limit)).into()));
             return judged::probed(found.unwrap_or_else(|why| Finding::new(Verdict::Unknown, why)));
         }
         Probe::Container(probe) => {
@@ -326,10 +327,11 @@ async fn ask_server(
 /// For a probe whose own trouble says nothing about its service.
 async fn or_unknown(
     timeout: Duration,
-    probe: impl Future<Output = Result<CheckRun, String>>,
+    probe: impl Future<Output = HostResult<CheckRun>>,
 ) -> CheckRun {
-    let found =
-        time::timeout(timeout, probe).await.unwrap_or_else(|_elapsed| Err(timed_out(timeout)));
+    let found = time::timeout(timeout, probe)
+        .await
+        .unwrap_or_else(|_elapsed| Err(timed_out(timeout).into()));
     found.unwrap_or_else(|why| CheckRun::new(Verdict::Unknown, why))
 }
 

@@ -3,7 +3,7 @@
 use crate::checks::result::CheckRun;
 use node_net::identity::token;
 use node_system::{
-    account,
+    HostResult, account,
     facts::{
         Facts,
         processes::{self, Process},
@@ -90,7 +90,7 @@ impl CpuSample {
     }
 }
 
-pub(crate) async fn find(facts: &Facts, probe: &ProcessSpec) -> Result<Vec<Process>, String> {
+pub(crate) async fn find(facts: &Facts, probe: &ProcessSpec) -> HostResult<Vec<Process>> {
     let uid = match &probe.user {
         None => None,
         Some(user) => Some(account::id_of(user, false).await?),
@@ -118,18 +118,18 @@ pub(crate) async fn find(facts: &Facts, probe: &ProcessSpec) -> Result<Vec<Proce
         }
         Ok(found)
     };
-    node_disk::blocking::run_blocking(search).await.map_err(|error| error.to_string())?
+    node_disk::blocking::run_blocking(search).await?
 }
 
 /// A missing or empty file names no process.
-fn in_pidfile(proc: &Path, path: &str) -> Result<Option<Process>, String> {
+fn in_pidfile(proc: &Path, path: &str) -> HostResult<Option<Process>> {
     use std::{io::Read, os::unix::fs::OpenOptionsExt};
     let mut bytes = Vec::new();
     let flags = rustix::fs::OFlags::NONBLOCK.bits().cast_signed();
     let file = std::fs::File::options().read(true).custom_flags(flags).open(path);
     match file.and_then(|file| file.take(64).read_to_end(&mut bytes)) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-            return Err(format!("{path}: {error}"));
+            return Err(format!("{path}: {error}").into());
         }
         Ok(_) | Err(_) => {}
     }

@@ -2,6 +2,7 @@
 
 use super::{Judged, service, work::with_usage};
 use node_system::{
+    HostResult,
     environment::Environment,
     facts::Facts,
     managers::program_service::ProgramError,
@@ -18,7 +19,7 @@ pub(super) async fn probe(
     check: &Check,
     name: &str,
     environment: &Environment,
-) -> Result<Judged, String> {
+) -> HostResult<Judged> {
     let id = &ServiceId::program(name);
     let look = |look| Judged::from(facts.services().look(&check.name, id, look));
     service::accept(facts, id, environment);
@@ -43,11 +44,7 @@ pub(super) async fn probe(
     Ok(with_usage(judged, work::usage(facts, check).await))
 }
 
-async fn why_unlisted(
-    facts: &Facts,
-    id: &ServiceId,
-    error: &ProgramError,
-) -> Result<Unlisted, String> {
+async fn why_unlisted(facts: &Facts, id: &ServiceId, error: &ProgramError) -> HostResult<Unlisted> {
     Ok(match (error, facts.services().get(id).expected.manager_unit) {
         (ProgramError::Removed, _) => Unlisted::Removed,
         (ProgramError::Unknown(_), _) => Unlisted::Unanswered,

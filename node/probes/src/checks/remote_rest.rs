@@ -5,6 +5,7 @@ use super::{
     tools::{SocketState, Tools},
 };
 use node_system::{
+    HostResult,
     facts::Facts,
     managers::systemd::{
         ActiveState,
@@ -58,7 +59,7 @@ pub async fn socket_state(
     host: String,
     port: u16,
     is_http: bool,
-) -> Result<SocketState, String> {
+) -> HostResult<SocketState> {
     let (all, entrance) =
         (activation::activators(facts.systemd()).await, Target::Tcp { host, port });
     let backends = if is_http { resting::backends_at(facts, &entrance).await } else { Vec::new() };

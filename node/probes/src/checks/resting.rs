@@ -13,6 +13,7 @@ use super::{
 use crate::service_watch::targets;
 use node_disk::blocking::run_blocking;
 use node_system::{
+    HostError,
     facts::{Facts, addresses::sockets_at},
     managers::{
         engines,
@@ -94,7 +95,7 @@ async fn rest(
         let summary = format!("not asked: {name} doesn't run, and a request would start it");
         Some(Rest::Judged(Box::new(Finding::absent(summary, name).into())))
     };
-    let unclear = |why: String| Judged::from((CheckRun::new(Verdict::Unknown, why), None));
+    let unclear = |why: HostError| Judged::from((CheckRun::new(Verdict::Unknown, why), None));
     for name in services {
         if facts.is_paused() {
             return Some(Rest::Waits("during the pause".to_owned()));

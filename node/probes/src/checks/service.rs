@@ -2,6 +2,7 @@
 
 use super::{Judged, bound_probe::BoundRun};
 use node_system::{
+    HostResult,
     environment::Environment,
     facts::Facts,
     managers::{
@@ -37,7 +38,7 @@ pub(super) async fn of_unit(
     check: &Check,
     name: &str,
     BoundRun { judged, address }: BoundRun,
-) -> Result<Judged, String> {
+) -> HostResult<Judged> {
     let (memory, verdict) = (facts.services(), judged.run.verdict);
     let (is_written, asks_manager) =
         (check.name.item().is_none(), matches!(check.probe, Probe::Unit(_)));
@@ -93,7 +94,7 @@ pub(super) async fn of_unit(
 }
 
 /// Another instance of the same template.
-async fn running_sibling(facts: &Facts, name: &str) -> Result<Option<String>, String> {
+async fn running_sibling(facts: &Facts, name: &str) -> HostResult<Option<String>> {
     let Some(at) = name.find('@') else { return Ok(None) };
     let all = facts.systemd().list().await?;
     let mut running = all.iter().filter(|unit| unit.sub == "running" && unit.name != name);
@@ -106,7 +107,7 @@ async fn record_serving(
     check: &Check,
     name: &str,
     address: Option<&str>,
-) -> Result<(), String> {
+) -> HostResult<()> {
     if let Probe::Tcp(tcp) = &check.probe
         && tcp.expect.is_none()
         && !tcp.has_tls()
@@ -122,7 +123,7 @@ async fn record_serving(
 }
 
 /// Whether a unit whose check has passed is active. The watcher then learns whether its stop would matter.
-async fn is_active(facts: &Facts, check: &Check, name: &str) -> Result<bool, String> {
+async fn is_active(facts: &Facts, check: &Check, name: &str) -> HostResult<bool> {
     let Some(state) = facts.active_unit(name).await? else { return Ok(false) };
     let (id, memory) = (&ServiceId::unit(name), facts.services());
     let known = || {
@@ -193,7 +194,7 @@ async fn of_missing_container(
             let found = origin::removal_facts(facts, id).await;
             let found = found.map_err(|reason| ContainerError::Engine {
                 socket: id.to_string().into(),
-                reason,
+                reason: reason.to_string(),
             })?;
             if let Some(missed) = memory.try_look(&check.name, id, Look::Removal(found)) {
                 return Ok(missed.into());

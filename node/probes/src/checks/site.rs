@@ -11,6 +11,7 @@ use super::{
     tools::Tools,
 };
 use node_system::{
+    HostError, HostResult,
     environment::Environment,
     facts::Facts,
     managers::engines::{Container, ContainerError},
@@ -50,7 +51,7 @@ pub(super) async fn probe(
     check: &Check,
     url: &str,
     environment: &Environment,
-) -> Result<Judged, String> {
+) -> HostResult<Judged> {
     let (facts, all) = (&tools.facts, sites::all(&tools.facts).await);
     let found = all.as_ref().as_ref()?;
     let (all, mut cache) = (&found.sites, facts.run_memory().lock::<Cache>(check).await);
@@ -106,7 +107,7 @@ pub(super) async fn probe(
 }
 
 /// The latest start or reload of its server. `None` if that is down.
-async fn loaded(facts: &Facts, site: &Site) -> Result<Option<Duration>, String> {
+async fn loaded(facts: &Facts, site: &Site) -> HostResult<Option<Duration>> {
     Ok(match &site.container {
         Some(container) => Some(container.loaded),
         None => facts.active_unit(&site.unit).await?.map(|it| it.state_change),
@@ -133,12 +134,7 @@ async fn with_route(site: &Site, visit: Visit) -> Visit {
     Visit { answer: if has_backend { SiteAnswer::Status(502) } else { visit.answer }, ..visit }
 }
 
-async fn ask(
-    site: &Site,
-    check: &Check,
-    next: &NextVisit,
-    cache: &mut Cache,
-) -> Result<Visit, String> {
+async fn ask(site: &Site, check: &Check, next: &NextVisit, cache: &mut Cache) -> HostResult<Visit> {
     if next.is_failing {
         cache.files.ask_again();
     }
@@ -151,7 +147,7 @@ async fn ask(
     Ok(visit)
 }
 
-async fn removed(facts: &Facts, check: &Check, url: &str, found: &Sites) -> Result<Judged, String> {
+async fn removed(facts: &Facts, check: &Check, url: &str, found: &Sites) -> HostResult<Judged> {
     let all = &found.sites;
     let server = facts.services().ask(|it| it.server_of(url)).unwrap_or_default();
     let named =
@@ -183,7 +179,7 @@ async fn without_server(
     check: &Check,
     url: &str,
     listed: &Sites,
-) -> Result<Option<Judged>, String> {
+) -> HostResult<Option<Judged>> {
     let Some(server) = facts.services().ask(|it| it.server_of(url)) else { return Ok(None) };
     let name = server.name.as_str();
     let failure = Judged::from(Finding::new(
@@ -199,11 +195,11 @@ async fn without_server(
             }
             Err(ContainerError::Missing(_)) => Ok(None),
             // The check of the engine's unit reports that.
-            Err(error) => Err(error.to_string()),
+            Err(error) => Err(error.to_string().into()),
             Ok(_) => {
                 let environment = Environment::default();
                 let judged = service::of_container(facts, (check, name), &environment, failure);
-                Box::pin(judged).await.map(Some).map_err(|error| error.to_string())
+                Box::pin(judged).await.map(Some).map_err(HostError::from)
             }
         };
     } else if facts.systemd().unit(name).await?.is_active() {
@@ -214,7 +210,7 @@ async fn without_server(
         .map(Some)
 }
 
-async fn new_errors(facts: &Facts, check: &Check, site: &Site) -> Result<Vec<String>, String> {
+async fn new_errors(facts: &Facts, check: &Check, site: &Site) -> HostResult<Vec<String>> {
     let (Some(path), name) = (site.error_log.clone(), site.name.clone()) else {
         return Ok(Vec::new());
     };

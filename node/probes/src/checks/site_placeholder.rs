@@ -2,7 +2,7 @@
 
 use super::site_visit::title_of;
 use node_disk::{blocking::run_blocking, file_names::matching};
-use node_system::facts::installed;
+use node_system::{HostResult, facts::installed};
 use std::fs;
 
 /// The latest title of a site, and whether it is that of such a page.
@@ -10,12 +10,12 @@ use std::fs;
 pub(super) struct Placeholder(String, bool);
 
 impl Placeholder {
-    pub(super) async fn has_title(&mut self, unit: &str, title: &str) -> Result<bool, String> {
+    pub(super) async fn has_title(&mut self, unit: &str, title: &str) -> HostResult<bool> {
         if self.0 != title {
             let (server, title) = (unit.trim_end_matches(".service").to_owned(), title.to_owned());
             let search =
                 move || Self(title.clone(), !title.is_empty() && is_shipped(&server, &title));
-            *self = run_blocking(search).await.map_err(|error| error.to_string())?;
+            *self = run_blocking(search).await?;
         }
         Ok(self.1)
     }

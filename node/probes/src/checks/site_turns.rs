@@ -2,7 +2,7 @@
 //!
 //! They are asked one after the other. A slow failure of their application stands for all of them.
 
-use node_system::sites::Site;
+use node_system::{HostResult, sites::Site};
 use parking_lot::Mutex;
 use protocol_watch::{Visit, life::SiteAnswer};
 use std::{
@@ -35,8 +35,8 @@ impl Turns {
     pub(super) async fn visit(
         &self,
         site: &Site,
-        request: impl Future<Output = Result<Visit, String>>,
-    ) -> Result<Visit, String> {
+        request: impl Future<Output = HostResult<Visit>>,
+    ) -> HostResult<Visit> {
         if site.backends.is_empty() {
             return request.await;
         }

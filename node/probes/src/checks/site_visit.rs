@@ -2,6 +2,7 @@
 
 use super::tls;
 use node_system::{
+    HostResult,
     certificates::Trust,
     http_client::{HttpClient, parse_url, root_cause},
     services::uptime,
@@ -64,11 +65,10 @@ pub(super) async fn visit(
     within: Duration,
     files: &mut NeededFiles,
     before: Option<&Landing>,
-) -> Result<Visit, String> {
-    let start = parse_url(&site.url).map_err(|error| error.to_string())?;
+) -> HostResult<Visit> {
+    let start = parse_url(&site.url)?;
     // Certificates from a private authority are common, so only their expiry counts.
-    let client = HttpClient::for_check(Arc::new(Trust::anyone()), None)
-        .map_err(|error| error.to_string())?;
+    let client = HttpClient::for_check(Arc::new(Trust::anyone()), None)?;
     let client = client.resolve(start.host_str().unwrap_or_default(), site.address).build();
     let client = client.map_err(|error| root_cause(&error))?;
     let (response, loops, redirects) = match timeout(within, follow(&client, start.clone())).await {

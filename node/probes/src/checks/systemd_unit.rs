@@ -1,6 +1,7 @@
 //! The `unit` check: a systemd unit must be active, or at least not have failed.
 
 use node_system::{
+    HostResult,
     facts::Facts,
     managers::systemd::{ActiveState, service::record},
 };
@@ -10,11 +11,7 @@ use protocol_watch::{
     looks::{Look, UnitStatus},
 };
 
-pub(super) async fn probe(
-    facts: &Facts,
-    check: &Check,
-    spec: &UnitSpec,
-) -> Result<Finding, String> {
+pub(super) async fn probe(facts: &Facts, check: &Check, spec: &UnitSpec) -> HostResult<Finding> {
     let state = facts.systemd().known_unit(&spec.name).await?;
     let (history, unit, mut due_timer) = (record(facts, &state).await?, state.summary(), None);
     let timers = Vec::from_iter(state.timers().into_iter().map(str::to_owned));

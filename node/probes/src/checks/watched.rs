@@ -1,7 +1,7 @@
 //! Prepares the result of a regular run for the watcher.
 
 use super::Judged;
-use node_system::{facts::Facts, services::listeners::UnitSockets};
+use node_system::{HostResult, facts::Facts, services::listeners::UnitSockets};
 use protocol::{
     document::{Check, Probe},
     types::verdict::Verdict,
@@ -21,7 +21,7 @@ pub async fn result_of(
         && facts.services().ask(|it| it.had_ports(&ServiceId::unit(service)));
     let has_no_port = awaits_port
         && lacks_port(facts, service).await.unwrap_or_else(|why| {
-            tracing::info!(service, why, "its ports are unknown");
+            tracing::info!(service, %why, "its ports are unknown");
             false
         });
     let target = if let Probe::Container(_) = check.probe {
@@ -34,7 +34,7 @@ pub async fn result_of(
     CheckResult { kind: kind_of(check), finding: judged.finding(), has_no_port, target, mesh }
 }
 
-async fn lacks_port(facts: &Facts, unit: &str) -> Result<bool, String> {
+async fn lacks_port(facts: &Facts, unit: &str) -> HostResult<bool> {
     let Some(state) = facts.active_unit(unit).await? else { return Ok(false) };
     Ok(UnitSockets::read(facts, &state, false).await?.tcp.is_empty())
 }

@@ -2,6 +2,7 @@
 
 use super::{Judged, service};
 use node_system::{
+    HostResult,
     environment::Environment,
     facts::Facts,
     managers::{
@@ -50,7 +51,7 @@ struct Memory {
     container: Option<(i32, Subject)>,
 }
 
-pub(crate) async fn candidates(facts: &Facts) -> Result<Vec<String>, String> {
+pub(crate) async fn candidates(facts: &Facts) -> HostResult<Vec<String>> {
     let mut names = Vec::new();
     if facts.places().systemd.exists() {
         let (host, units) = (facts.clone(), facts.recent_unit_states().await);
@@ -79,7 +80,7 @@ pub(super) async fn probe(
     check: &Check,
     service: &ServiceName,
     environment: &Environment,
-) -> Result<Judged, String> {
+) -> HostResult<Judged> {
     let (name, mut memory) = (service.as_str(), facts.run_memory().lock::<Memory>(check).await);
     let subject = if let ServiceName::Unit(_) = service {
         let (unit, id) = (facts.systemd().known_unit(name).await?, ServiceId::unit(name));
@@ -146,7 +147,7 @@ async fn ended_container(
     check: &Check,
     name: &str,
     environment: &Environment,
-) -> Result<Judged, String> {
+) -> HostResult<Judged> {
     let Some(id) = facts.services().ask(|it| it.id_of(&check.name)) else {
         return Ok(Finding::absent(format!("{name} doesn't run"), name).into());
     };

@@ -1,7 +1,7 @@
 //! The mounted file systems and how full they are.
 
 use super::mounts::unescaped;
-use crate::facts::places::why;
+use crate::{HostError, HostResult};
 use serde::Serialize;
 use std::{fs, io, path::Path};
 
@@ -34,9 +34,9 @@ pub struct Space {
     pub inodes_percent: u32,
 }
 
-pub fn read(proc: &Path) -> Result<Vec<Filesystem>, String> {
+pub fn read(proc: &Path) -> HostResult<Vec<Filesystem>> {
     let path = proc.join("self/mounts");
-    let table = fs::read(&path).map_err(|error| why(&path, &error))?;
+    let table = fs::read(&path).map_err(|error| HostError::of_file(&path, error))?;
     let mounted = |line: &[u8]| {
         let mut fields = line.split(|byte| *byte == b' ').map(unescaped);
         let (device, point) = (fields.next()?.display().to_string(), fields.next()?);
@@ -50,15 +50,9 @@ pub fn read(proc: &Path) -> Result<Vec<Filesystem>, String> {
     Ok(table.split(|byte| *byte == b'\n').filter_map(mounted).collect())
 }
 
-#[derive(Debug, thiserror::Error)]
-pub enum SpaceError {
-    #[error("{}", why(path, source))]
-    Unreadable { path: std::path::PathBuf, source: io::Error },
-}
-
 /// Returns how full the file system is that contains this path.
-pub fn space(path: &Path) -> Result<Space, SpaceError> {
-    measure(path).map_err(|source| SpaceError::Unreadable { path: path.to_owned(), source })
+pub fn space(path: &Path) -> HostResult<Space> {
+    measure(path).map_err(|error| HostError::of_file(path, error))
 }
 
 pub(super) fn measure(path: &Path) -> io::Result<Space> {

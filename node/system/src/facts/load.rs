@@ -4,6 +4,7 @@
 //! emulate these files.
 
 use super::{Facts, filesystems::percent};
+use crate::HostResult;
 use protocol::document::host_probes::CpuTime;
 use std::fs;
 
@@ -14,7 +15,7 @@ pub fn kilobytes(meminfo: &str, key: &str) -> Option<u64> {
 }
 
 /// The used memory in percent, and all memory in kilobytes.
-pub fn memory_use(facts: &Facts) -> Result<(u32, u64), String> {
+pub fn memory_use(facts: &Facts) -> HostResult<(u32, u64)> {
     let path = facts.places().proc.join("meminfo");
     let text = fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;
     let kilobytes = |key: &str| kilobytes(&text, key);
@@ -46,7 +47,7 @@ fn zfs_cache_kilobytes(facts: &Facts, total: u64) -> Option<u64> {
     size.checked_sub(kilobytes("c_min")?)
 }
 
-pub fn cpu_ticks(facts: &Facts, of: CpuTime) -> Result<(u64, u64), String> {
+pub fn cpu_ticks(facts: &Facts, of: CpuTime) -> HostResult<(u64, u64)> {
     let path = facts.places().proc.join("stat");
     let text = fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;
     let ticks: Vec<u64> =
@@ -55,7 +56,7 @@ pub fn cpu_ticks(facts: &Facts, of: CpuTime) -> Result<(u64, u64), String> {
     let Some(all @ [user, _nice, system, _idle, iowait, irq, softirq, steal]) =
         ticks.first_chunk().copied()
     else {
-        return Err(format!("{} cannot be read", path.display()));
+        return Err(format!("{} cannot be read", path.display()).into());
     };
     let part = match of {
         // Work with a low priority gives way to all other work.

@@ -29,11 +29,13 @@ pub mod socket_diagnostics;
 pub mod sockets;
 pub mod systemd_units;
 
-use crate::managers::systemd::{Systemd, UnitState};
+use crate::{
+    HostError, HostResult,
+    managers::systemd::{Systemd, UnitState},
+};
 use cached::Shared;
 use filesystems::{Filesystem, Space};
 use parking_lot::Mutex;
-use places::why;
 use processes::Process;
 use protocol::document::FactKind;
 use serde_json::Value;
@@ -61,7 +63,7 @@ pub const FRESH: Duration = Duration::from_secs(1);
 pub const RECENT: Duration = Duration::from_secs(25);
 
 /// The facts, or the reason why there are none.
-pub type Found<T> = Arc<Result<T, String>>;
+pub type Found<T> = Arc<HostResult<T>>;
 
 /// Collects and caches facts. Clones share the same cache.
 #[derive(Debug, Clone, Default)]
@@ -70,12 +72,12 @@ pub struct Facts(Arc<Inner>);
 #[derive(Debug, Default)]
 struct Inner {
     places: Places,
-    processes: Shared<Result<Vec<Process>, String>>,
+    processes: Shared<HostResult<Vec<Process>>>,
     systemd: Systemd,
-    units: Shared<Result<Vec<Unit>, String>>,
-    services_in_use: Shared<Result<Vec<Arc<UnitState>>, String>>,
-    filesystems: Shared<Result<Vec<Filesystem>, String>>,
-    sockets: Shared<Result<Vec<Socket>, String>>,
+    units: Shared<HostResult<Vec<Unit>>>,
+    services_in_use: Shared<HostResult<Vec<Arc<UnitState>>>>,
+    filesystems: Shared<HostResult<Vec<Filesystem>>>,
+    sockets: Shared<HostResult<Vec<Socket>>>,
     shared: Mutex<BTreeMap<TypeId, Arc<dyn Any + Send + Sync>>>,
     paused_until: Mutex<Option<Instant>>,
     spaces: Slots<Space>,
@@ -91,7 +93,7 @@ struct Inner {
 }
 
 /// One slot for each requested path.
-type Slots<T> = Mutex<BTreeMap<PathBuf, Arc<Shared<Result<T, String>>>>>;
+type Slots<T> = Mutex<BTreeMap<PathBuf, Arc<Shared<HostResult<T>>>>>;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FileFacts {
@@ -153,7 +155,7 @@ impl Facts {
     pub async fn processes(&self) -> Found<Vec<Process>> {
         let proc = self.0.places.proc.clone();
         self.collect(&self.0.processes, FRESH, move || {
-            processes::list(&proc).map_err(|error| error.to_string())
+            processes::list(&proc).map_err(HostError::from)
         })
         .await
     }
@@ -192,14 +194,14 @@ impl Facts {
     }
 
     /// The state of a unit if it is active.
-    pub async fn active_unit(&self, name: &str) -> Result<Option<Arc<UnitState>>, String> {
+    pub async fn active_unit(&self, name: &str) -> HostResult<Option<Arc<UnitState>>> {
         Ok(Some(self.systemd().known_unit(name).await?).filter(|state| state.is_active()))
     }
 
     /// Shares the result of a search that takes long.
     pub async fn recent<T: Send + Sync + 'static>(
         &self,
-        read: impl FnOnce() -> Result<T, String> + Send + 'static,
+        read: impl FnOnce() -> HostResult<T> + Send + 'static,
     ) -> Found<T> {
         self.collect(&*self.shared(), RECENT, read).await
     }
@@ -208,7 +210,7 @@ impl Facts {
     pub(crate) async fn no_older_than<T: Send + Sync + 'static>(
         &self,
         age_max: Duration,
-        collect: impl Future<Output = Result<T, String>> + Send + 'static,
+        collect: impl Future<Output = HostResult<T>> + Send + 'static,
     ) -> Found<T> {
         or_why(self.shared::<Shared<_>>().get(age_max, self.changed(), || collect).await)
     }
@@ -229,10 +231,7 @@ impl Facts {
     /// Returns how full the file system is that contains this path. Not cached.
     pub async fn space(&self, path: &Path) -> Found<Space> {
         let (slot, path) = (slot(&self.0.spaces, path), path.to_owned());
-        self.collect(&slot, Duration::ZERO, move || {
-            filesystems::space(&path).map_err(|error| error.to_string())
-        })
-        .await
+        self.collect(&slot, Duration::ZERO, move || filesystems::space(&path)).await
     }
 
     /// Like [`Self::space`], but also for a device, and with the state of the mount.
@@ -265,15 +264,15 @@ impl Facts {
     /// Collects facts on a blocking thread.
     async fn collect<T: Send + Sync + 'static>(
         &self,
-        slot: &Shared<Result<T, String>>,
+        slot: &Shared<HostResult<T>>,
         fresh: Duration,
-        read: impl FnOnce() -> Result<T, String> + Send + 'static,
+        read: impl FnOnce() -> HostResult<T> + Send + 'static,
     ) -> Found<T> {
         let count = Arc::clone(&self.0.collections);
         let collect = move || async move {
             count.fetch_add(1, Ordering::Relaxed);
             let task = tokio::task::spawn_blocking(read);
-            task.await.unwrap_or_else(|error| Err(error.to_string()))
+            task.await.unwrap_or_else(|error| Err(error.into()))
         };
         or_why(slot.get(fresh, self.changed(), collect).await)
     }
@@ -289,10 +288,10 @@ pub fn time_zone() -> Option<String> {
 }
 
 fn or_why<T>(found: Option<Found<T>>) -> Found<T> {
-    found.unwrap_or_else(|| Arc::new(Err("the agent is stopping".to_owned())))
+    found.unwrap_or_else(|| Arc::new(Err(HostError::Stopping)))
 }
 
-fn slot<T>(slots: &Slots<T>, path: &Path) -> Arc<Shared<Result<T, String>>> {
+fn slot<T>(slots: &Slots<T>, path: &Path) -> Arc<Shared<HostResult<T>>> {
     let mut slots = slots.lock();
     Arc::clone(slots.entry(path.to_owned()).or_default())
 }
@@ -301,14 +300,14 @@ fn json<T: serde::Serialize>(found: &Found<Vec<T>>) -> Value {
     match found.as_ref() {
         Ok(facts) => serde_json::to_value(facts)
             .unwrap_or_else(|error| serde_json::json!({ "error": error.to_string() })),
-        Err(reason) => serde_json::json!({ "error": reason }),
+        Err(reason) => serde_json::json!({ "error": reason.to_string() }),
     }
 }
 
-fn file(path: &Path) -> Result<FileFacts, String> {
+fn file(path: &Path) -> HostResult<FileFacts> {
     let found = fs::metadata(path)
         .and_then(|data| Ok(FileFacts { written: data.modified()?, bytes: data.len() }));
-    found.map_err(|error| why(path, &error))
+    found.map_err(|error| HostError::of_file(path, error))
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! The mount table, and the state of the file system behind a path or a device.
 
 use super::filesystems::{Space, measure};
-use crate::facts::places::why;
+use crate::{HostResult, facts::places::why};
 use rustix::{
     fs::{AtFlags, CWD, StatxAttributes, StatxFlags, major, minor, statx},
     io::Errno,
@@ -159,7 +159,7 @@ fn meant(path: &Path) -> PathBuf {
     if bytes.contains(&b'\\') && !path.exists() { unescaped(bytes) } else { path.to_owned() }
 }
 
-pub(super) fn usage(proc: &Path, path: &Path) -> Result<Usage, String> {
+pub(super) fn usage(proc: &Path, path: &Path) -> HostResult<Usage> {
     let path = &meant(path);
     // Some broken file systems still report their size, so both calls must work.
     let measured = fs::metadata(path).and_then(|found| {
@@ -178,11 +178,11 @@ pub(super) fn usage(proc: &Path, path: &Path) -> Result<Usage, String> {
         fs::metadata(&point)?;
         Ok(Usage::Measured { space: measure(&point)?, is_mount_point: true })
     });
-    measured.or_else(|error| match Errno::from_io_error(&error) {
+    Ok(measured.or_else(|error| match Errno::from_io_error(&error) {
         Some(Errno::NOENT) => Ok(Usage::Missing(why(path, &error))),
         Some(errno) if !UNCLEAR.contains(&errno) => Ok(Usage::Broken(why(path, &error))),
         Some(_) | None => Err(why(path, &error)),
-    })
+    })?)
 }
 
 /// Whether the kernel has ended all writes after an error. This call blocks, but writes nothing.

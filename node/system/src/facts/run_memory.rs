@@ -1,5 +1,6 @@
 //! The state that a check keeps from one run to the next, such as its place in a log.
 
+use crate::{HostError, HostResult};
 use parking_lot::Mutex;
 use protocol::document::Check;
 use std::{any::Any, collections::BTreeMap, sync::Arc, time::Instant};
@@ -42,12 +43,12 @@ impl RunMemory {
     pub async fn blocking<T: Default + Send + 'static, R: Send + 'static>(
         &self,
         check: &Check,
-        work: impl FnOnce(&mut T) -> Result<R, String> + Send + 'static,
-    ) -> Result<R, String> {
+        work: impl FnOnce(&mut T) -> HostResult<R> + Send + 'static,
+    ) -> HostResult<R> {
         let mut value = self.lock::<T>(check).await;
-        let permit = THREADS.acquire().await.map_err(|error| error.to_string())?;
+        let permit = THREADS.acquire().await.map_err(|_closed| HostError::Stopping)?;
         let done = node_disk::blocking::run_blocking(move || (work(&mut value), permit)).await;
-        done.map_err(|error| error.to_string())?.0
+        done?.0
     }
 
     /// Forgets the checks that no longer run.

@@ -3,6 +3,7 @@
 //! `net/unix` is parsed here, because procfs leaves out the flag of a listening socket.
 
 use super::socket_diagnostics::STATES;
+use crate::HostResult;
 use procfs_core::{
     ExplicitSystemInfo, FromBufReadSI,
     net::{TcpNetEntries, TcpNetEntry},
@@ -37,7 +38,7 @@ pub struct Socket {
 }
 
 /// Reads all sockets of the host's network namespace.
-pub fn read(proc: &Path) -> Result<Vec<Socket>, String> {
+pub fn read(proc: &Path) -> HostResult<Vec<Socket>> {
     // The kernel's tables are slow for many connections, but also show other network namespaces.
     let asked = (proc == Path::new("/proc"))
         .then(super::socket_diagnostics::tcp_sockets)
@@ -55,9 +56,9 @@ pub fn read(proc: &Path) -> Result<Vec<Socket>, String> {
 }
 
 /// The TCP sockets of the network of this thread.
-pub fn connections() -> Result<Vec<Socket>, String> {
-    super::socket_diagnostics::tcp_sockets()
-        .map_err(|error| format!("the connections are not known: {error}"))
+pub fn connections() -> HostResult<Vec<Socket>> {
+    Ok(super::socket_diagnostics::tcp_sockets()
+        .map_err(|error| format!("the connections are not known: {error}"))?)
 }
 
 /// Finds one TCP connection in the kernel's table, which takes milliseconds to read.

@@ -1,6 +1,7 @@
 //! Tests with facts of this host and of a fake one.
 
 use super::*;
+use crate::{HostError, HostResult};
 use std::net::TcpListener;
 
 #[tokio::test]
@@ -87,19 +88,19 @@ async fn timed_out_collection_is_reused_by_the_next_query() {
     )
     .unwrap();
     let facts = Facts::default();
-    let slot: Arc<Shared<Result<String, String>>> = Arc::default();
+    let slot: Arc<Shared<HostResult<String>>> = Arc::default();
     for _ in 0..5 {
         let path = pipe.clone();
         // Reading a pipe that has no writer hangs in the kernel, like a dead network mount.
         let look = facts.collect(&slot, Duration::ZERO, move || {
-            fs::read_to_string(path).map_err(|error| error.to_string())
+            fs::read_to_string(path).map_err(HostError::from)
         });
         assert!(tokio::time::timeout(Duration::from_millis(20), look).await.is_err());
     }
     assert_eq!(facts.collections(), 1, "one thread hangs, not five");
     fs::write(&pipe, "back").unwrap();
-    let found = facts.collect(&slot, Duration::ZERO, || Err("not asked".to_owned())).await;
-    assert_eq!(found.as_ref(), &Ok("back".to_owned()));
+    let found = facts.collect(&slot, Duration::ZERO, || Err("not asked".to_owned().into())).await;
+    assert_eq!(found.as_ref().as_ref().unwrap(), "back");
 }
 
 #[tokio::test]

@@ -3,6 +3,7 @@
 
 use super::{program::Program, programs::Manager};
 use crate::{
+    HostError, HostResult,
     facts::Facts,
     services::listeners::UnitSockets,
     sites::{self, route::route_of},
@@ -26,7 +27,7 @@ pub(super) async fn serves_host(
     facts: &Facts,
     manager: &Manager,
     programs: &[Program],
-) -> Result<bool, String> {
+) -> HostResult<bool> {
     let units = facts.recent_unit_states().await;
     let mut of_root = units.iter().flatten().filter(|it| !it.name.starts_with("user@"));
     if of_root.any(|it| it.main_pid == manager.pid) {
@@ -44,5 +45,5 @@ pub(super) async fn serves_host(
         let mut all = sites.as_ref().iter().flat_map(|it| &it.sites);
         all.any(|site| route_of(site).leads_to(&service))
     });
-    search.await.map_err(|error| error.to_string())
+    search.await.map_err(HostError::from)
 }

@@ -5,6 +5,7 @@ use super::{
     programs::{self, Manager},
 };
 use crate::{
+    HostError, HostResult,
     facts::{Facts, service_memory::uptime},
     services::{
         activity, databases,
@@ -39,13 +40,13 @@ pub enum ProgramError {
     #[error("was removed from its manager")]
     Removed,
     #[error("has a manager that can't be asked: {0}")]
-    Unknown(String),
+    Unknown(HostError),
 }
 
 impl ProgramService {
     /// Asks its manager, right before a step.
-    pub async fn read(host: &Facts, name: &str) -> Result<Self, String> {
-        Self::find(host, name, true).await.map_err(|why| format!("{name} {why}"))
+    pub async fn read(host: &Facts, name: &str) -> HostResult<Self> {
+        Ok(Self::find(host, name, true).await.map_err(|why| format!("{name} {why}"))?)
     }
 
     pub async fn find(host: &Facts, name: &str, is_for_step: bool) -> Result<Self, ProgramError> {
@@ -86,7 +87,7 @@ impl ProgramService {
                     }
                     return Ok(found);
                 }
-                Err(why) => error = ProgramError::Unknown(why.to_string()),
+                Err(why) => error = ProgramError::Unknown(why.into()),
             }
         }
         Err(error)
@@ -101,7 +102,7 @@ impl ProgramService {
     }
 
     /// Watches its processes for a moment, and reads it again afterward.
-    pub async fn observe(self) -> Result<Self, String> {
+    pub async fn observe(self) -> HostResult<Self> {
         let (proc, members) = (self.host.places().proc.clone(), self.members());
         let pids = {
             let proc = proc.clone();
@@ -109,7 +110,7 @@ impl ProgramService {
         };
         let (of_sockets, folder) = (pids.clone(), proc.clone());
         let sockets = run_blocking(move || UnitSockets::of(&folder, &of_sockets(), false));
-        let queues = sockets.await.map_err(|error| error.to_string())?.tcp.into_iter();
+        let queues = sockets.await?.tcp.into_iter();
         let fullest =
             queues.filter(|(_, waiting)| *waiting > 0).max_by_key(|(_, waiting)| *waiting);
         let activity =
@@ -131,15 +132,16 @@ impl ProgramService {
         Ok(later)
     }
 
-    pub(crate) async fn rival(&self) -> Result<Option<Rival>, String> {
-        self.manager.rival(&self.program).await.map_err(|error| error.to_string())
+    pub(crate) async fn rival(&self) -> HostResult<Option<Rival>> {
+        self.manager.rival(&self.program).await.map_err(HostError::from)
     }
 
     /// Restarts it if it runs.
-    pub async fn start(&self) -> Result<(), String> {
+    pub async fn start(&self) -> HostResult<()> {
         self.host.services().live(&ServiceId::program(&self.name), Life::StartedByStep);
         let started = self.manager.start(&self.program).await;
-        started.map_err(|why| format!("{} could not start {}: {why}", self.manager.name, self.name))
+        Ok(started
+            .map_err(|why| format!("{} could not start {}: {why}", self.manager.name, self.name))?)
     }
 }
 

@@ -8,11 +8,14 @@ use super::{
     supervisord,
     systemd::{Systemd, users},
 };
-use crate::facts::{
-    Facts,
-    owner::Owner,
-    processes::{self, Process},
-    sockets,
+use crate::{
+    HostResult,
+    facts::{
+        Facts,
+        owner::Owner,
+        processes::{self, Process},
+        sockets,
+    },
 };
 use node_net::accounts::User;
 use protocol_watch::{
@@ -75,7 +78,7 @@ pub fn is_manager(process: &Process) -> bool {
     supervisord::is_manager(process) || pm2::is_manager(process)
 }
 
-pub async fn managers(facts: &Facts) -> Result<Vec<Arc<Manager>>, String> {
+pub async fn managers(facts: &Facts) -> HostResult<Vec<Arc<Manager>>> {
     let (host, units) = (facts.clone(), facts.recent_unit_states().await);
     let found = facts.recent(move || {
         // A host without systemd has no units.
@@ -94,7 +97,7 @@ pub async fn managers(facts: &Facts) -> Result<Vec<Arc<Manager>>, String> {
 }
 
 /// The manager in this unit, if its programs have checks of their own.
-pub async fn manager_in(facts: &Facts, unit: &str) -> Result<Option<i32>, String> {
+pub async fn manager_in(facts: &Facts, unit: &str) -> HostResult<Option<i32>> {
     let is_there = |one: &&Arc<Manager>| {
         one.unit.as_deref() == Some(unit) && one.has_checks.load(Ordering::Relaxed)
     };
@@ -102,7 +105,7 @@ pub async fn manager_in(facts: &Facts, unit: &str) -> Result<Option<i32>, String
 }
 
 /// The names of the programs of the host, and a line for each manager that is left out. `patterns` are those of root's checks.
-pub async fn names(facts: &Facts, patterns: &[&str]) -> Result<(Vec<String>, Vec<String>), String> {
+pub async fn names(facts: &Facts, patterns: &[&str]) -> HostResult<(Vec<String>, Vec<String>)> {
     let (all, mut names, mut problems) = (managers(facts).await?, BTreeSet::new(), Vec::new());
     let answers = futures::future::join_all(all.iter().map(|one| one.programs(facts, false))).await;
     let is_granted = |manager: &str| {
@@ -163,11 +166,7 @@ fn lives(proc: &Path, pid: i32) -> bool {
 
 impl Search {
     /// This call blocks.
-    fn update(
-        &mut self,
-        facts: &Facts,
-        mut of_users: Vec<i32>,
-    ) -> Result<Vec<Arc<Manager>>, String> {
+    fn update(&mut self, facts: &Facts, mut of_users: Vec<i32>) -> HostResult<Vec<Arc<Manager>>> {
         let proc = &facts.places().proc;
         let mut found = sockets::bound_paths(proc);
         found.retain(|_, path| supervisord::socket_of(path).or(pm2::socket_of(path)).is_some());
@@ -176,7 +175,7 @@ impl Search {
         if (&found, &of_users) != (&self.sockets, &self.users)
             || self.managers.iter().any(|one| !lives(proc, one.pid))
         {
-            let all = processes::list(proc).map_err(|error| error.to_string())?;
+            let all = processes::list(proc)?;
             (self.sockets, self.users) = (found, of_users);
             let known =
                 |process: &Process| self.managers.iter().find(|it| it.pid == process.pid).cloned();

@@ -1,7 +1,10 @@
 //! Watches the processes of a server while its check runs once more.
 
 use super::members::{open_files, text};
-use crate::facts::{addresses::sockets_at, processes, sockets};
+use crate::{
+    HostResult,
+    facts::{addresses::sockets_at, processes, sockets},
+};
 use node_disk::blocking::run_blocking;
 use protocol_watch::life::{Activity, Listener};
 use std::{
@@ -31,14 +34,10 @@ pub(crate) async fn observe(
     members: impl Fn() -> Vec<i32> + Clone + Send + 'static,
     address: Option<String>,
     passes: impl Future<Output = bool>,
-) -> Result<Activity, String> {
+) -> HostResult<Activity> {
     let take = || {
         let (proc, members, address) = (proc.to_owned(), members.clone(), address.clone());
-        async move {
-            run_blocking(move || sample(&proc, &members(), address.as_deref()))
-                .await
-                .map_err(|error| error.to_string())?
-        }
+        async move { run_blocking(move || sample(&proc, &members(), address.as_deref())).await? }
     };
     let (began, before) = (Instant::now(), take().await?);
     let (has_answered, ()) = tokio::join!(passes, tokio::time::sleep(OBSERVED_MIN));
@@ -48,10 +47,7 @@ pub(crate) async fn observe(
         address.clone().filter(|_| listener == Listener::Drained && !has_answered)
     {
         let proc = proc.to_owned();
-        if run_blocking(move || is_blocked(&proc, &address))
-            .await
-            .map_err(|error| error.to_string())?
-        {
+        if run_blocking(move || is_blocked(&proc, &address)).await? {
             listener = Listener::Blocked;
         }
     }
@@ -104,7 +100,7 @@ fn is_blocked(proc: &Path, address: &str) -> bool {
     targets.peek().is_some() && !targets.any(arrives) && !sockets_at(proc, address).is_empty()
 }
 
-fn sample(proc: &Path, pids: &[i32], address: Option<&str>) -> Result<Sample, String> {
+fn sample(proc: &Path, pids: &[i32], address: Option<&str>) -> HostResult<Sample> {
     let (mut sample, mut held, mut served) = (Sample::default(), BTreeSet::new(), BTreeSet::new());
     for &pid in pids {
         sample.cpu_times.extend(processes::cpu_time(proc, pid).map(|time| (pid, time)));

@@ -1,6 +1,6 @@
 //! Finds the servers that a service calls. Such a connection can last a millisecond, and leaves no trace on this host.
 
-use crate::facts::sockets;
+use crate::{HostResult, facts::sockets};
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::SocketAddr,
@@ -17,7 +17,7 @@ pub(super) fn within(
     proc: &Path,
     pids: &[i32],
     time: Duration,
-) -> Result<BTreeSet<SocketAddr>, String> {
+) -> HostResult<BTreeSet<SocketAddr>> {
     let held = || pids.iter().flat_map(|pid| sockets::held_by(proc, *pid));
     let (end, mut servers) = (Instant::now() + time, BTreeSet::new());
     let mut tries = BTreeMap::from_iter(held().map(|inode| (inode, TRIES_MAX)));

@@ -2,7 +2,7 @@
 //!
 //! It compares the time of the inode, because `mv` and `cp -p` keep that of the content.
 
-use crate::words::words;
+use crate::{HostResult, words::words};
 use node_disk::file_names::{matching, text_of};
 use protocol::text::of_raw_bytes;
 use std::{
@@ -32,10 +32,7 @@ const NEVER_LOADED: [&str; 9] = [
 const INCLUDES: [&str; 4] = ["include", "includeoptional", "include_dir", "import"];
 
 /// The changed files and links, and the folders in which one was added or removed. This call blocks.
-pub fn changed(
-    patterns: &[String],
-    since: SystemTime,
-) -> Result<Vec<(PathBuf, fs::Metadata)>, String> {
+pub fn changed(patterns: &[String], since: SystemTime) -> HostResult<Vec<(PathBuf, fs::Metadata)>> {
     let mut open: Vec<PathBuf> = patterns.iter().flat_map(|pattern| matching(pattern)).collect();
     let (mut visited, mut found) = (BTreeSet::new(), Vec::new());
     let is_new = |file: &fs::Metadata| changed_at(file) > since;
@@ -54,7 +51,7 @@ pub fn changed(
             found.push((path.clone(), link));
         }
         if visited.len() == PATHS_MAX {
-            return Err(format!("its configuration has more than {PATHS_MAX} files"));
+            return Err(format!("its configuration has more than {PATHS_MAX} files").into());
         }
         if !visited.insert(real.clone()) {
             continue;

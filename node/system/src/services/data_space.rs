@@ -3,7 +3,10 @@
 //! Deleting its data also makes space, and is how a restore begins. So the data must be untouched.
 
 use super::configuration::changed_at;
-use crate::facts::{Facts, filesystems};
+use crate::{
+    HostResult,
+    facts::{Facts, filesystems},
+};
 use node_disk::blocking::run_blocking;
 use protocol_watch::{
     ServiceId,
@@ -24,7 +27,7 @@ pub(crate) async fn record(
     facts: &Facts,
     unit: &ServiceId,
     failed_for: Duration,
-) -> Result<(), String> {
+) -> HostResult<()> {
     let history = facts.services().get(unit);
     let has_failed_start = history.was_begun_by_step();
     let ServiceHistory { data_folder: Some(folder), space, .. } = history else { return Ok(()) };
@@ -45,7 +48,7 @@ pub(crate) async fn record(
             Some(false) | None => DataSpace::NoCause,
         }
     };
-    let space = run_blocking(look).await.map_err(|error| error.to_string())?;
+    let space = run_blocking(look).await?;
     facts.services().live(unit, Life::Space(space));
     Ok(())
 }

@@ -1,7 +1,10 @@
 //! Recognizes a database by its processes, and finds out whether it may have replicas. It needs no login.
 
 use super::members::{open_files, text};
-use crate::facts::{Facts, service_memory::uptime, sockets};
+use crate::{
+    HostResult,
+    facts::{Facts, service_memory::uptime, sockets},
+};
 use node_disk::blocking::run_blocking;
 use protocol_watch::{ServiceId, life::Life};
 use std::{
@@ -23,7 +26,7 @@ pub async fn record(
     service: &ServiceId,
     ip: Option<IpAddr>,
     members: impl FnOnce(&Path) -> Vec<i32> + Send + 'static,
-) -> Result<(), String> {
+) -> HostResult<()> {
     if facts.services().get(service).are_replicas_due(uptime()) {
         let proc = facts.places().proc.clone();
         let found = run_blocking(move || {
@@ -31,7 +34,7 @@ pub async fn record(
             let found = has_replicas(&proc, &pids, ip);
             (found, found.and_then(|_| data_folder(&proc, &pids)))
         });
-        let (has_replicas, data_folder) = found.await.map_err(|error| error.to_string())?;
+        let (has_replicas, data_folder) = found.await?;
         facts.services().live(service, Life::Replicas { has_replicas, data_folder });
     }
     Ok(())

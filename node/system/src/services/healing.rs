@@ -4,6 +4,7 @@ use super::{
     ContainerService, ProgramService, UnitService, members::Members, progress, threads, uptime,
 };
 use crate::{
+    HostError, HostResult,
     facts::{Facts, processes, service_memory::watch_time},
     managers::systemd::JobKind,
     sites::{self, Routing},
@@ -61,7 +62,7 @@ impl Running {
     }
 
     /// Whether someone runs a shell or a job in its container, as with `docker exec`.
-    pub(super) async fn has_guest(&self, facts: &Facts) -> Result<bool, String> {
+    pub(super) async fn has_guest(&self, facts: &Facts) -> HostResult<bool> {
         let Members::OwnOfContainer(pid) = self.members else { return Ok(false) };
         let (proc, allowed) = (facts.places().proc.clone(), self.health_check_takes);
         let look = move || {
@@ -73,11 +74,11 @@ impl Running {
                 .filter_map(|it| processes::started_after(&proc, *it));
             guests.any(|at| uptime().saturating_sub(at) >= allowed)
         };
-        run_blocking(look).await.map_err(|error| error.to_string())
+        run_blocking(look).await.map_err(HostError::from)
     }
 
     /// Its processes that a signal has suspended.
-    async fn suspended(&self, facts: &Facts) -> Result<Vec<(i32, Suspension)>, String> {
+    async fn suspended(&self, facts: &Facts) -> HostResult<Vec<(i32, Suspension)>> {
         let (proc, own) = (facts.places().proc.clone(), self.own.clone());
         let look = move || {
             let of_process = |pid: i32| {
@@ -88,23 +89,23 @@ impl Running {
             };
             own.pids(&proc).into_iter().filter_map(of_process).collect()
         };
-        run_blocking(look).await.map_err(|error| error.to_string())
+        run_blocking(look).await.map_err(HostError::from)
     }
 
-    pub async fn suspension(&self, facts: &Facts) -> Result<Option<Suspension>, String> {
+    pub async fn suspension(&self, facts: &Facts) -> HostResult<Option<Suspension>> {
         let all = self.suspended(facts).await?.into_iter().map(|(_, how)| how);
         Ok(all.max_by_key(|how| *how == Suspension::InTerminal))
     }
 
     /// Lets its suspended processes go on. A parent comes last, because it may wait for its children.
-    pub async fn resume(&self, facts: &Facts) -> Result<(), String> {
+    pub async fn resume(&self, facts: &Facts) -> HostResult<()> {
         let all = self.suspended(facts).await?.into_iter().rev();
         for pid in
             all.filter(|it| it.1 == Suspension::BySignal).filter_map(|it| Pid::from_raw(it.0))
         {
             match kill_process(pid, Signal::CONT) {
                 Ok(()) | Err(rustix::io::Errno::SRCH) => {}
-                Err(error) => return Err(format!("{} got no signal: {error}", self.id.name)),
+                Err(error) => return Err(format!("{} got no signal: {error}", self.id.name).into()),
             }
         }
         Ok(())
@@ -117,7 +118,7 @@ impl Running {
     }
 
     /// Takes at least eight seconds.
-    pub async fn progress(&self, facts: &Facts, suspect: &Suspect) -> Result<Progress, String> {
+    pub async fn progress(&self, facts: &Facts, suspect: &Suspect) -> HostResult<Progress> {
         let usual = facts.services().ask(|it| it.usual_timers(&self.id, watch_time().wall));
         progress::observe(facts, (&self.members, &usual), suspect).await
     }
@@ -140,19 +141,19 @@ impl Running {
 }
 
 /// Makes a web server resolve the names of its backends again.
-pub async fn reload_unit(facts: &Facts, name: &str) -> Result<(), String> {
+pub async fn reload_unit(facts: &Facts, name: &str) -> HostResult<()> {
     Ok(facts.systemd().run(JobKind::Reload, name).await?)
 }
 
 /// The same for nginx in a container. After `docker kill --signal`, an engine would no longer restart it.
-pub async fn reload_container(facts: &Facts, name: &str) -> Result<(), String> {
+pub async fn reload_container(facts: &Facts, name: &str) -> HostResult<()> {
     facts.forget();
     let all = sites::all(facts).await;
     let own = all.as_ref().as_ref()?.sites.iter().find(|it| it.unit == name);
     let Some(Routing::AtLoad(pid)) = own.and_then(|it| Some(it.container.as_ref()?.routing)) else {
-        return Err(format!("{name} runs no nginx any more"));
+        return Err(format!("{name} runs no nginx any more").into());
     };
     let pid = Pid::from_raw(pid).ok_or(format!("{name} has no process"))?;
-    kill_process(pid, Signal::HUP)
-        .map_err(|error| format!("nginx in {name} got no signal: {error}"))
+    Ok(kill_process(pid, Signal::HUP)
+        .map_err(|error| format!("nginx in {name} got no signal: {error}"))?)
 }

@@ -5,6 +5,7 @@ use super::{
     members, uptime,
 };
 use crate::{
+    HostError, HostResult,
     facts::{Facts, sockets},
     managers::systemd::UnitState,
 };
@@ -40,7 +41,7 @@ pub struct UnitSockets {
 }
 
 impl UnitSockets {
-    pub async fn read(facts: &Facts, unit: &UnitState, with_unix: bool) -> Result<Self, String> {
+    pub async fn read(facts: &Facts, unit: &UnitState, with_unix: bool) -> HostResult<Self> {
         let (proc, group) = (facts.places().proc.clone(), unit.control_group.clone());
         let all = facts.shared::<Mutex<BTreeMap<(String, bool), HeldSockets>>>();
         // A server that has just started or reloaded may still pass its sockets on.
@@ -54,7 +55,7 @@ impl UnitSockets {
             all.insert(key, held);
             found
         };
-        run_blocking(read).await.map_err(|error| error.to_string())
+        run_blocking(read).await.map_err(HostError::from)
     }
 
     pub fn of(proc: &Path, pids: &[i32], with_unix: bool) -> Self {

@@ -6,6 +6,7 @@ use super::{
     threads,
 };
 use crate::{
+    HostError, HostResult,
     facts::{
         FRESH, Facts, processes,
         service_memory::watch_time,
@@ -40,7 +41,7 @@ pub async fn observe(
     facts: &Facts,
     (members, usual): (&Members, &BTreeSet<Timer>),
     suspect: &Suspect,
-) -> Result<Progress, String> {
+) -> HostResult<Progress> {
     let (began, mut looks) = (Instant::now(), Vec::new());
     let (mut since, containers) = (began, listing::all(facts, FRESH).await);
     let containers = containers.as_ref().as_ref()?;
@@ -58,7 +59,7 @@ pub async fn observe(
                 let called = calls::within(&proc, &members.pids(&proc), pause)?;
                 let (mut look, at) = look(&proc, network, &members.pids(&proc), since)?;
                 look.called.extend(called);
-                Ok::<_, String>((look, at))
+                Ok::<_, HostError>((look, at))
             };
             match members {
                 Members::OwnOfContainer(pid) => {
@@ -70,7 +71,7 @@ pub async fn observe(
                 }
             }
         });
-        let (mut look, at) = taken.await.map_err(|error| error.to_string())??;
+        let (mut look, at) = taken.await??;
         look.called.retain(is_elsewhere);
         look.tally = facts.services().ask(|it| it.tally_of(suspect, watch_time()));
         looks.push(look);
@@ -80,7 +81,7 @@ pub async fn observe(
 }
 
 /// The kernel answers questions about sockets for the network of the thread that asks. This call blocks.
-fn in_network_of<T: Send>(process: &Path, ask: impl FnOnce() -> T + Send) -> Result<T, String> {
+fn in_network_of<T: Send>(process: &Path, ask: impl FnOnce() -> T + Send) -> HostResult<T> {
     let enter = || {
         let network = fs::File::open(process.join("ns/net"))?;
         move_into_link_name_space(network.as_fd(), Some(LinkNameSpaceType::Network))?;
@@ -90,18 +91,13 @@ fn in_network_of<T: Send>(process: &Path, ask: impl FnOnce() -> T + Send) -> Res
         let thread = std::thread::Builder::new().spawn_scoped(scope, enter)?;
         thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     });
-    found.map_err(|error: std::io::Error| {
+    Ok(found.map_err(|error: std::io::Error| {
         format!("the network of the container can't be examined: {error}")
-    })
+    })?)
 }
 
 /// `network` has the tables of their network. Also returns when it has read the traffic. This call blocks.
-fn look(
-    proc: &Path,
-    network: &Path,
-    pids: &[i32],
-    since: Instant,
-) -> Result<(Look, Instant), String> {
+fn look(proc: &Path, network: &Path, pids: &[i32], since: Instant) -> HostResult<(Look, Instant)> {
     let (mut look, mut held, queues) = (Look::default(), BTreeSet::new(), sockets::queues(proc));
     // A kernel without `unix_diag` shows no queues of Unix sockets, but it does show their paths.
     let (mut workers, paths) = (BTreeMap::new(), sockets::bound_paths(network));

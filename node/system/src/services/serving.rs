@@ -1,6 +1,7 @@
 //! Looks for proof that a service has served since its start. An open port proves nothing: the kernel accepts connections for it.
 
 use crate::{
+    HostResult,
     facts::{
         Facts,
         service_memory::uptime,
@@ -50,11 +51,7 @@ pub fn record_answer(facts: &Facts, id: &ServiceId) {
 }
 
 /// For a unit whose check sends no request.
-pub async fn record_connections(
-    facts: &Facts,
-    unit: &UnitState,
-    ports: &[u16],
-) -> Result<(), String> {
+pub async fn record_connections(facts: &Facts, unit: &UnitState, ports: &[u16]) -> HostResult<()> {
     record_use(facts, &unit.id(), [unit.started(), unit.active_exit], ports).await
 }
 
@@ -64,7 +61,7 @@ pub(crate) async fn record_use(
     id: &ServiceId,
     [started, earlier_end]: [Duration; 2],
     ports: &[u16],
-) -> Result<(), String> {
+) -> HostResult<()> {
     if ports.is_empty() || facts.services().get(id).has_served_since(started) {
         return Ok(());
     }

@@ -2,6 +2,7 @@
 
 use super::{ContainerService, ProgramService, UnitService, healing::Running, uptime};
 use crate::{
+    HostResult,
     facts::{FRESH, Facts},
     managers::{engines::listing, programs, systemd::left_down::down_facts},
 };
@@ -67,14 +68,12 @@ impl Target {
     }
 
     /// Asks its manager again.
-    pub async fn again(&self, host: &Facts) -> Result<Self, String> {
+    pub async fn again(&self, host: &Facts) -> HostResult<Self> {
         Ok(match self {
             Self::Unit(it) => {
                 Self::Unit(UnitService::read(host, self.name(), it.facts.is_named).await?.into())
             }
-            Self::Container(it) => {
-                Self::Container(it.again(host).await.map_err(|error| error.to_string())?.into())
-            }
+            Self::Container(it) => Self::Container(it.again(host).await?.into()),
             Self::Program(_) => {
                 Self::Program(ProgramService::read(host, self.name()).await?.into())
             }
@@ -100,12 +99,12 @@ impl Target {
         matches!(self, Self::Program(it) if it.program.forbids_restart)
     }
 
-    pub async fn down_facts(&self, host: &Facts) -> Result<Option<DownFacts>, String> {
+    pub async fn down_facts(&self, host: &Facts) -> HostResult<Option<DownFacts>> {
         if let Self::Unit(unit) = self { down_facts(host, unit).await } else { Ok(None) }
     }
 
     /// Also finds the units that start with it.
-    pub async fn rival(&mut self) -> Result<Option<Rival>, String> {
+    pub async fn rival(&mut self) -> HostResult<Option<Rival>> {
         match self {
             Self::Unit(it) => it.rival().await,
             Self::Container(_) => Ok(None),
@@ -113,7 +112,7 @@ impl Target {
         }
     }
 
-    pub async fn tenants(&self, host: &Facts) -> Result<Option<Tenants>, String> {
+    pub async fn tenants(&self, host: &Facts) -> HostResult<Option<Tenants>> {
         let has_guests = match self {
             Self::Unit(it) if it.state.delegate => return Ok(Some(Tenants::Services)),
             // Without a main process, an admin may have ended it with its own script.

@@ -11,6 +11,7 @@ use super::{
     usage::{Usage, memory_of},
 };
 use crate::{
+    HostError, HostResult,
     facts::{Facts, service_memory::Sampled, sockets::Queues},
     managers::systemd::journal_stream::{JournalStream, Line, Source},
 };
@@ -62,7 +63,7 @@ struct Sampler {
     has_hidden_timers: bool,
 }
 
-pub async fn examine(facts: &Facts, check: &Check, subject: Subject) -> Result<Sampled, String> {
+pub async fn examine(facts: &Facts, check: &Check, subject: Subject) -> HostResult<Sampled> {
     let (mut sampler, proc) =
         (facts.run_memory().lock::<Sampler>(check).await, facts.places().proc.clone());
     let (queues, services, id) = (facts.queues().await, facts.services(), &subject.id.clone());
@@ -83,9 +84,9 @@ pub async fn examine(facts: &Facts, check: &Check, subject: Subject) -> Result<S
             sample.timers = sampler.timers(&proc);
         }
         let edited = rejected.as_deref().and_then(rejections::edited_at);
-        Ok::<_, String>((sampler, Box::new(WorkSample { edited, ..sample })))
+        Ok::<_, HostError>((sampler, Box::new(WorkSample { edited, ..sample })))
     });
-    let (mut sampler, mut sample) = read.await.map_err(|error| error.to_string())??;
+    let (mut sampler, mut sample) = read.await??;
     if sample.run.needs_ports {
         let drained = sampler.census.queues.values().filter(|(_, waiting)| *waiting == 0);
         let ports = Vec::from_iter(drained.filter_map(|(address, _)| Some((*address)?.port())));
@@ -118,7 +119,7 @@ pub async fn examine_ended(
     check: &Check,
     id: &ServiceId,
     is_removed: bool,
-) -> Result<Sampled, String> {
+) -> HostResult<Sampled> {
     let mut sampler = facts.run_memory().lock::<Sampler>(check).await;
     let clients = Some(sampler.clients(Vec::new(), facts.queues().await.as_ref().as_ref()?));
     Ok(sampler.judge(facts, check, id, Sample::Down { clients, is_removed }))

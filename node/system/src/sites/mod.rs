@@ -25,6 +25,7 @@ mod tests;
 mod traefik;
 
 use crate::{
+    HostResult,
     facts::{FRESH, Facts, Found, RECENT},
     managers::{engines::listing, systemd::activation::Target},
     services::{
@@ -168,7 +169,7 @@ pub async fn all(facts: &Facts) -> Found<Sites> {
     facts.no_older_than(RECENT, async move { Box::pin(read(&host)).await }).await
 }
 
-async fn read(facts: &Facts) -> Result<Sites, String> {
+async fn read(facts: &Facts) -> HostResult<Sites> {
     let has_systemd = facts.places().systemd.exists();
     let units = if has_systemd { facts.recent_unit_states().await } else { Ok(Vec::new()).into() };
     let (mut containers, proc) = (listing::all(facts, RECENT).await, facts.places().proc.clone());
@@ -205,7 +206,7 @@ async fn read(facts: &Facts) -> Result<Sites, String> {
         found.record_removals(&host);
         Ok(found)
     });
-    reading.await.map_err(|error| error.to_string())?
+    reading.await?
 }
 
 /// Where a server can be reached from this host.

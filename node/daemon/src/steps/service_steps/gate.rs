@@ -194,7 +194,7 @@ impl Repair<'_> {
         let log = match target {
             Target::Unit(it) if quotes => self.excerpt(name, it.last_lines().await).await,
             Target::Container(it) if quotes => {
-                self.excerpt(name, it.last_lines().await.map_err(|error| error.to_string())).await
+                self.excerpt(name, it.last_lines().await.map_err(Into::into)).await
             }
             Target::Unit(_) | Target::Container(_) | Target::Program(_) => None,
         };

@@ -13,6 +13,7 @@ use gate::Request;
 use node_actions::steps::supervisor::StepOrder;
 use node_changes::Explanation;
 use node_system::{
+    HostResult,
     environment::Environment,
     services::{
         Target,
@@ -169,7 +170,7 @@ impl Repair<'_> {
     }
 
     /// All but the start and the restart of a unit, which may outlast the agent.
-    async fn act(&self, target: &Target, permit: Option<Wish>) -> Result<(), String> {
+    async fn act(&self, target: &Target, permit: Option<Wish>) -> HostResult<()> {
         let facts = &self.daemon.host.facts;
         match target {
             _ if permit.is_none() => target.running().resume(facts).await,
@@ -177,7 +178,7 @@ impl Repair<'_> {
             Target::Container(_) if permit == Some(Wish::Reload) => {
                 reload_container(facts, target.name()).await
             }
-            Target::Container(it) => it.start().await.map_err(|error| error.to_string()),
+            Target::Container(it) => Ok(it.start().await?),
             Target::Program(it) => it.start().await,
         }
     }
@@ -234,7 +235,7 @@ impl Repair<'_> {
     }
 
     /// The output of a step reaches all hosts.
-    async fn excerpt(&self, name: &str, log: Result<String, String>) -> Option<String> {
+    async fn excerpt(&self, name: &str, log: HostResult<String>) -> Option<String> {
         let mask = crate::outgoing::mask_for(self.daemon, vec![name.to_owned()]).await;
         let log = mask.and_then(|mask| Ok(mask.redact_log(&log?)));
         error_lines::excerpt(

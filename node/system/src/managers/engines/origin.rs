@@ -5,7 +5,10 @@ use super::{
     client::{ContainerError, Engine},
     listing::{self, Containers},
 };
-use crate::facts::{FRESH, Facts};
+use crate::{
+    HostResult,
+    facts::{FRESH, Facts},
+};
 use protocol::types::time::Timestamp;
 use protocol_watch::{
     Files, ServiceId, ServiceKind, life::expectations::ContainerOrigin, looks::RemovalFacts,
@@ -78,7 +81,7 @@ async fn has_lost_network(
 }
 
 /// For a container that should run, but no longer exists.
-pub async fn removal_facts(facts: &Facts, id: &ServiceId) -> Result<RemovalFacts, String> {
+pub async fn removal_facts(facts: &Facts, id: &ServiceId) -> HostResult<RemovalFacts> {
     let (origin, all) =
         (facts.services().get(id).expected.origin, listing::all(facts, FRESH).await);
     let all = all.as_ref().as_ref()?;
@@ -87,7 +90,7 @@ pub async fn removal_facts(facts: &Facts, id: &ServiceId) -> Result<RemovalFacts
     Ok(RemovalFacts {
         running: running.map(|it| of(&it.details)).collect(),
         files: state_of_files(&origin).await,
-        has_lost_network: has_lost_network(id, &origin).await.map_err(|error| error.to_string())?,
+        has_lost_network: has_lost_network(id, &origin).await?,
         command: command_for(&origin, all),
     })
 }

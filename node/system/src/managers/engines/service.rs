@@ -71,7 +71,7 @@ pub async fn record(
         let members = move |proc: &_| members::around(proc, pid);
         databases::record(facts, &id, container.ip(), members)
             .await
-            .map_err(|why| container.error(why))?;
+            .map_err(|why| container.error(why.to_string()))?;
     }
     let run_id = run.id.clone();
     let is_permanent = purpose_of(details, Exit::Error) == Purpose::Permanent;

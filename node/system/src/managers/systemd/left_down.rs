@@ -2,6 +2,7 @@
 
 use super::{ActiveState, facts::EXITED, service::UnitService, unit::UnitState};
 use crate::{
+    HostResult,
     facts::{Facts, package_managers, processes, service_memory::uptime},
     services::configuration::changed_at,
 };
@@ -15,7 +16,7 @@ use std::{
 };
 
 /// Call it for each look at a unit, after its history has the latest run.
-pub(super) async fn record(facts: &Facts, state: &UnitState) -> Result<(), String> {
+pub(super) async fn record(facts: &Facts, state: &UnitState) -> HostResult<()> {
     if !state.is_down() || state.has_job() {
         return Ok(());
     }
@@ -37,20 +38,20 @@ pub(super) async fn record(facts: &Facts, state: &UnitState) -> Result<(), Strin
 }
 
 /// When the boot was complete.
-pub(super) async fn booted(facts: &Facts) -> Result<Option<Duration>, String> {
+pub(super) async fn booted(facts: &Facts) -> HostResult<Option<Duration>> {
     let boot = facts.systemd().known_unit("multi-user.target").await?;
     Ok(boot.is_active().then_some(boot.active_enter))
 }
 
 /// How long the boot has taken so far. `None` once it is complete.
-pub async fn booting_for(facts: &Facts) -> Result<Option<Duration>, String> {
+pub async fn booting_for(facts: &Facts) -> HostResult<Option<Duration>> {
     let boot = facts.systemd().unit("multi-user.target").await?;
     let began = processes::started_after(&facts.places().proc, 1);
     Ok(began.filter(|_| boot.has_job() && !boot.is_active()).map(|at| uptime().saturating_sub(at)))
 }
 
 /// `None` if the unit is not down, or if no one would miss it.
-pub async fn down_facts(facts: &Facts, unit: &UnitService) -> Result<Option<DownFacts>, String> {
+pub async fn down_facts(facts: &Facts, unit: &UnitService) -> HostResult<Option<DownFacts>> {
     let (state, history) = (&unit.state, &unit.history);
     let was_in_update = history.was_stopped_in_update == Some(true);
     if !state.is_down()
@@ -73,7 +74,7 @@ pub async fn down_facts(facts: &Facts, unit: &UnitService) -> Result<Option<Down
 }
 
 /// Whether a service that it needs has run, and is down too. That one has to be started first.
-async fn awaits_requirement(facts: &Facts, state: &UnitState) -> Result<bool, String> {
+async fn awaits_requirement(facts: &Facts, state: &UnitState) -> HostResult<bool> {
     for name in Vec::from_iter(state.requirements()) {
         let other = facts.systemd().known_unit(name).await?;
         if !other.is_active()
@@ -88,7 +89,7 @@ async fn awaits_requirement(facts: &Facts, state: &UnitState) -> Result<bool, St
 }
 
 /// This unit, or one that it needs, if its files are newer than the stop.
-async fn replaced_unit(facts: &Facts, state: &UnitState) -> Result<Option<String>, String> {
+async fn replaced_unit(facts: &Facts, state: &UnitState) -> HostResult<Option<String>> {
     let stopped_at = SystemTime::now() - uptime().saturating_sub(state.active_exit);
     for name in [&state.name].into_iter().chain(state.requirements()).chain(&state.part_of) {
         let other = facts.systemd().known_unit(name).await?;

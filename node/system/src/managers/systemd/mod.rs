@@ -34,5 +34,6 @@ pub(super) mod users;
 
 pub use client::{JobKind, Systemd};
 pub use connection::Event;
+pub(crate) use error::SystemdError;
 pub use protocol_watch::looks::ActiveState;
 pub use unit::UnitState;

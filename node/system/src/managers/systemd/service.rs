@@ -9,6 +9,7 @@ use super::{
     unit::UnitState,
 };
 use crate::{
+    HostResult,
     facts::{
         Facts,
         service_memory::{uptime, wall_clock},
@@ -47,7 +48,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 const SHORT_JOB: Duration = Duration::from_secs(2);
 
 /// Tells the watcher what a check has seen of a unit, and returns its history.
-pub async fn record(facts: &Facts, state: &UnitState) -> Result<ServiceHistory, String> {
+pub async fn record(facts: &Facts, state: &UnitState) -> HostResult<ServiceHistory> {
     let (id, memory) = (&state.id(), facts.services());
     let run =
         ServiceRun { id: state.run_id(), started: state.started(), restarts: state.restarts() };
@@ -159,15 +160,11 @@ pub struct UnitService {
 }
 
 impl UnitService {
-    pub async fn read(host: &Facts, name: &str, is_named: bool) -> Result<Self, String> {
+    pub async fn read(host: &Facts, name: &str, is_named: bool) -> HostResult<Self> {
         Self::of(host, host.systemd().unit(name).await?, is_named).await
     }
 
-    pub async fn of(
-        host: &Facts,
-        mut state: Arc<UnitState>,
-        is_named: bool,
-    ) -> Result<Self, String> {
+    pub async fn of(host: &Facts, mut state: Arc<UnitState>, is_named: bool) -> HostResult<Self> {
         let (systemd, mut pause) = (host.systemd(), PAUSE_MIN);
         while state.active_state == ActiveState::Deactivating && !state.has_job() {
             sleep(pause).await;
@@ -196,7 +193,7 @@ impl UnitService {
             let (properties, history) = (serde_json::json!(*state), history.clone());
             let inputs = UnitInputs { properties, is_named, lacks_dependency, history, now };
             let added = run_blocking(move || recording::add("unit", wall_clock(), &inputs));
-            added.await.map_err(|error| error.to_string())?;
+            added.await?;
         }
         Ok(Self { facts, history, host: host.clone(), state, companions: Vec::new() })
     }
@@ -206,7 +203,7 @@ impl UnitService {
         self,
         address: Option<String>,
         passes: impl Future<Output = bool>,
-    ) -> Result<Self, String> {
+    ) -> HostResult<Self> {
         let Phase::Running(_) = self.facts.phase else { return Ok(self) };
         // The sessions of sshd and the jobs of cron survive a restart.
         let main = self.state.spares_children().then_some(self.state.main_pid);
@@ -226,7 +223,7 @@ impl UnitService {
     }
 
     /// Also finds the units that start with it.
-    pub(crate) async fn rival(&mut self) -> Result<Option<Rival>, String> {
+    pub(crate) async fn rival(&mut self) -> HostResult<Option<Rival>> {
         let found = super::relations::of(self.host.systemd(), &self.state).await?;
         self.companions = found.companions;
         Ok(found.rival)
@@ -323,7 +320,7 @@ impl UnitService {
     }
 
     /// Whether it has survived the start that has just succeeded.
-    pub async fn stays_up(&self) -> Result<bool, String> {
+    pub async fn stays_up(&self) -> HostResult<bool> {
         if !UNVERIFIED_TYPES.contains(&self.state.r#type.as_str()) {
             return Ok(true);
         }
@@ -333,7 +330,7 @@ impl UnitService {
     }
 
     /// The end of what it has logged in its latest run. In a loop, that includes the end of the run before.
-    pub async fn last_lines(&self) -> Result<String, String> {
+    pub async fn last_lines(&self) -> HostResult<String> {
         let state = self.host.systemd().unit(&self.state.name).await?;
         let earlier = if state.restarts() > 0 { Duration::from_secs(60) } else { Duration::ZERO };
         Ok(journal::last_lines(&state.name, uptime().saturating_sub(state.inactive_exit) + earlier)
