@@ -174,6 +174,10 @@ impl Passwords {
     }
 
     pub fn hide(&self, text: String) -> String {
+        // Most texts of a check are empty, and a host can have hundreds of names.
+        if text.is_empty() {
+            return text;
+        }
         let is_in_value = |name: &str| {
             self.all
                 .iter()

@@ -14,7 +14,7 @@ use crate::{
 use RepairAction::{Restart, Start, Undo};
 use protocol_types::healing::RepairKind;
 
-/// What a verb means.
+/// The meaning of a verb.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Repair {
     pub action: RepairAction,

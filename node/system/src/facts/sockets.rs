@@ -231,10 +231,21 @@ pub fn has_address(proc: &Path, pid: i32) -> bool {
 
 /// The inodes of the sockets that a process has open.
 pub fn held_by(proc: &Path, pid: i32) -> impl Iterator<Item = u64> {
+    descriptors(proc, pid).filter_map(|it| inode_at(&it))
+}
+
+/// A server opens its sockets early, and may have many thousands of connections.
+fn descriptors(proc: &Path, pid: i32) -> impl Iterator<Item = PathBuf> + use<> {
     let files = fs::read_dir(proc.join(format!("{pid}/fd"))).into_iter().flatten().flatten();
-    // A server opens the socket early, and may have many thousands of connections.
-    let targets = files.take(1_024).filter_map(|file| fs::read_link(file.path()).ok());
-    targets.filter_map(|target| inode_of(&target))
+    files.take(1_024).map(|it| it.path())
+}
+
+pub(crate) fn descriptor_of(proc: &Path, pid: i32, inode: u64) -> Option<PathBuf> {
+    descriptors(proc, pid).find(|it| inode_at(it) == Some(inode))
+}
+
+pub(crate) fn inode_at(descriptor: &Path) -> Option<u64> {
+    inode_of(&fs::read_link(descriptor).ok()?)
 }
 
 /// `None` if this target of a file descriptor is no socket.

@@ -70,10 +70,27 @@ impl ItemsSpec<'_> {
 
 /// Only `*` is special, because names of units and paths can contain `?` and `[`.
 pub fn wildcard_fits(pattern: &str, text: &str) -> bool {
-    let parts: Vec<String> = pattern.split('*').map(glob::Pattern::escape).collect();
-    let mut escaped = parts.join("*");
-    while escaped.contains("**") {
-        escaped = escaped.replace("**", "*");
+    let Some((first, others)) = pattern.split_once('*') else { return pattern == text };
+    let (middle, last) = others.rsplit_once('*').unwrap_or(("", others));
+    let rest = text.strip_prefix(first).and_then(|it| it.strip_suffix(last));
+    rest.and_then(|it| middle.split('*').try_fold(it, |rest, part| Some(rest.split_once(part)?.1)))
+        .is_some()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn star_stands_for_any_text_and_no_part_is_used_twice() {
+        for (pattern, fitting, other) in [
+            ("a?[b]", "a?[b]", "axb"),
+            ("a*a", "aa", "a"),
+            ("*.service", "/ü/.service", "a.services"),
+            ("a**b*b*c", "abbc", "abc"),
+        ] {
+            assert!(wildcard_fits(pattern, fitting) && !wildcard_fits(pattern, other), "{pattern}");
+        }
+        assert!(wildcard_fits("*", ""));
     }
-    glob::Pattern::new(&escaped).is_ok_and(|pattern| pattern.matches(text))
 }

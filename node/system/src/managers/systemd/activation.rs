@@ -12,8 +12,8 @@ use std::{
 
 const ATTENDANTS_MAX: usize = 256;
 
-/// The socket that a path led to, and the process that took its connections. It saves a search of all processes.
-static ATTENDANTS: Mutex<BTreeMap<PathBuf, (i32, u64)>> = Mutex::new(BTreeMap::new());
+/// The socket that a path led to, and the descriptor of the process that took its connections. It saves a search of all processes.
+static ATTENDANTS: Mutex<BTreeMap<PathBuf, (PathBuf, u64)>> = Mutex::new(BTreeMap::new());
 
 /// A place that a request goes to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -101,9 +101,9 @@ pub async fn is_unattended(places: &Places, path: &Path) -> bool {
 }
 
 fn has_only_manager(Places { proc, systemd, .. }: &Places, path: &Path) -> bool {
-    let known = ATTENDANTS.lock().get(path).copied();
+    let known = ATTENDANTS.lock().get(path).cloned();
     if !systemd.exists()
-        || known.is_some_and(|(pid, inode)| sockets::is_held_by(proc, pid, &[inode]))
+        || known.is_some_and(|(descriptor, inode)| sockets::inode_at(&descriptor) == Some(inode))
     {
         return false;
     }
@@ -117,7 +117,9 @@ fn has_only_manager(Places { proc, systemd, .. }: &Places, path: &Path) -> bool 
         .flatten()
         .filter_map(|it| it.file_name().to_str()?.parse().ok());
     let mut has_manager = false;
-    for pid in pids.filter(|pid| sockets::is_held_by(proc, *pid, &[inode])) {
+    for (pid, descriptor) in
+        pids.filter_map(|pid| Some((pid, sockets::descriptor_of(proc, pid, inode)?)))
+    {
         if read_with_names(proc.join(format!("{pid}/comm")))
             .is_ok_and(|name| name.trim() != "systemd")
         {
@@ -125,7 +127,7 @@ fn has_only_manager(Places { proc, systemd, .. }: &Places, path: &Path) -> bool 
             if attendants.len() >= ATTENDANTS_MAX {
                 attendants.clear();
             }
-            attendants.insert(path.to_owned(), (pid, inode));
+            attendants.insert(path.to_owned(), (descriptor, inode));
             return false;
         }
         has_manager = true;
