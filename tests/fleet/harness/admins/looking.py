@@ -9,8 +9,8 @@ from .units import CURL, SITE, Unit, put, wait_until
 
 situation = Topic()
 
-# It takes its socket from systemd, or opens port 8300. It accepts nothing while /run/lock-of-app exists.
-SERVER = """import contextlib, http.server, os, socket, sys, time
+# It takes its socket from systemd, or opens port 8300. It accepts nothing once /run/lock-of-app exists.
+SERVER = """import contextlib, http.server, os, socket, sys, threading
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         print("request", flush=True)
@@ -21,8 +21,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         pass
 listener = socket.socket(fileno=3) if "LISTEN_FDS" in os.environ else socket.create_server(("127.0.0.1", 8300))
 while True:
-    while os.path.exists("/run/lock-of-app"):
-        time.sleep(60)
+    if os.path.exists("/run/lock-of-app"):
+        threading.Event().wait()
     with listener.accept()[0] as client, contextlib.suppress(OSError):
         Handler(client, ("", 0), None)
 """
