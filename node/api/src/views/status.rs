@@ -322,6 +322,36 @@ mod tests {
     }
 
     #[test]
+    fn maintenance_holds_back_and_mutes_its_hosts_and_a_freeze_only_holds_back() {
+        let mut sample = Sample::quiet();
+        let web = sample.agent.ledger().roster().by_name("web-1").unwrap().0;
+        let state = |sample: &Sample| {
+            let (ledger, at) = (sample.agent.ledger(), sample.now().wall);
+            let own = sample.agent.hold_backs(sample.now()).len();
+            (own, ledger.hold_backs(web, at).count(), ledger.is_muted(web, at))
+        };
+        sample.freeze("storm");
+        assert_eq!(state(&sample), (1, 1, false));
+        sample.maintain("kernel", "web");
+        assert_eq!(state(&sample), (1, 2, true));
+        sample.maintain("disk", "db");
+        assert_eq!(state(&sample).0, 2);
+    }
+
+    #[test]
+    fn each_concern_has_a_command_and_a_place_in_the_headline() {
+        let mut status = status(&Sample::quiet());
+        status.hosts.clear();
+        assert_eq!((status.concerns(), status.plugin_code()), (Vec::new(), 0));
+        status.alarms.insert(Alarm::BackupFails.as_str().to_owned(), "no room".to_owned());
+        status.host_problems.push("web-1: its clock is wrong".to_owned());
+        let commands = Vec::from_iter(status.concerns().into_iter().map(|it| it.command));
+        assert_eq!(commands, ["hearten help backup", "hearten doctor"]);
+        assert!(status.headline().ends_with("ALARM: no room · web-1: its clock is wrong"));
+        assert_eq!(status.plugin_code(), 1);
+    }
+
+    #[test]
     fn host_is_up_since_its_start_or_its_last_return() {
         let mut sample = Sample::quiet();
         let since = |sample: &Sample| host(sample, "web-1").unwrap().since;
