@@ -43,7 +43,7 @@ pub enum HostError {
     Task(Arc<JoinError>),
     #[error("the agent is stopping")]
     Stopping,
-    /// What was found doesn't fit, in words for people.
+    /// An answer can't be used. The text is for people.
     #[error("{0}")]
     Unusable(String),
 }

@@ -269,7 +269,7 @@ impl Mentions {
             };
             let all = PATHS.iter().flat_map(|it| it.captures_iter(line));
             for path in all.filter_map(|all| all.get(1).or(all.get(2))) {
-                // Of `"/srv/$name"` or `"/srv/my blog"`, the beginning is another folder.
+                // The beginning of `"/srv/$name"` or `"/srv/my blog"` is another folder.
                 let is_cut = line[..path.start()].ends_with(['"', '\''])
                     && !line[path.end()..].starts_with(['"', '\'']);
                 let scope = match before(path.start()).filter(|_| !is_cut).as_deref() {

@@ -1,4 +1,4 @@
-//! What holds back all repairs of a host, until when, and whether people still get messages.
+//! A freeze, a maintenance or a pause holds back all repairs of a host. Only a maintenance also mutes its messages.
 //!
 //! A silence and a shadow only cover some incidents, so they are among the [`RULES`](crate::repair_rules::RULES).
 

@@ -16,7 +16,7 @@ impl AgentContext {
             || (roster.is_running(peer) && self.view.is_alive(peer) != Some(false))
     }
 
-    /// Whether the users of what a check watches depend on its host. Those of a foreign URL or of a disk don't.
+    /// Whether the subject of a check is down while its host is. A foreign URL or a disk is not.
     pub fn is_served_by_host(&self, peer: PeerId, check: &Name) -> bool {
         !self.view.details(peer, check).service.is_empty()
     }

@@ -21,7 +21,7 @@ pub const SUMMARY_BYTES_MAX: usize = 200;
 /// The summary of an `unknown` verdict begins with this while the service is starting.
 pub const STARTING: &str = "starting: ";
 
-/// What else the run of a check has found.
+/// A further result of the run of a check.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Observation {
     /// The service has crashed, and nothing else starts it again.

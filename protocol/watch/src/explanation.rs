@@ -1,4 +1,4 @@
-//! What the search for the cause of a failure has found.
+//! The result of the search for the cause of a failure.
 
 use crate::{ReasonToAsk, RestartFindings};
 use protocol_changes::{Basis, Diagnosis, Undo};

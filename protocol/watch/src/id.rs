@@ -26,7 +26,7 @@ pub enum ServiceKind {
     /// It belongs to supervisord, to pm2, or to the systemd of a user.
     Program,
     Site,
-    /// What the check of this name finds, if its runbook has a start program.
+    /// The process of the check with this name. Its runbook has a start program.
     Launch,
     /// A mount point in `/etc/fstab`.
     Volume,

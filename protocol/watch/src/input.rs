@@ -11,6 +11,7 @@ use crate::{
 use protocol_changes::{Service as Files, Undo};
 use protocol_types::{id::Name, time::Timestamp};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Input {
@@ -26,6 +27,11 @@ pub enum Input {
     Recorded {
         name: String,
         files: Option<Box<Files>>,
+    },
+    /// All sites of the host, and the names of the servers whose settings were read.
+    SitesListed {
+        urls: BTreeSet<String>,
+        servers: BTreeSet<String>,
     },
     Sampled {
         check: Name,
@@ -107,7 +113,7 @@ pub enum Output {
     Store,
 }
 
-/// What the watcher needs to know next.
+/// The watcher needs these facts next.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Ask {
     /// Whether the processes of the sampled service still work.
@@ -181,7 +187,7 @@ pub struct CheckResult {
     pub mesh: MeshFacts,
 }
 
-/// What a probe asks, whether a user has written it or not.
+/// The target of a probe. A user may have written it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Target {
     #[default]
@@ -190,7 +196,7 @@ pub enum Target {
     Site,
 }
 
-/// What the mesh knows about a check and its host.
+/// The facts of the mesh about a check and its host.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct MeshFacts {

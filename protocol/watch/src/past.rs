@@ -23,11 +23,11 @@ pub(crate) struct Past {
     tried: Option<Cure>,
     /// The service in which the cause of that one lies.
     culprit: Option<String>,
-    /// What else is known about each of `outages`, by its beginning.
+    /// Further facts about each of `outages`, by its beginning.
     ties: Vec<(Timestamp, Ties)>,
 }
 
-/// What connects the outage of a check with others.
+/// The links from the outage of a check to others.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Ties {

@@ -32,7 +32,7 @@ pub struct Step {
 }
 
 impl Step {
-    /// What it does to such a service, and whether that counts as healing.
+    /// Returns its effect on such a service, and whether that counts as healing.
     fn meaning(&self, kind: &ServiceKind) -> (Wish, bool) {
         let (wish, heals, is_approved) = (self.wish, self.heals, self.consent != Consent::None);
         let runs = matches!(self.facts.phase, Phase::Running(_));

@@ -1,5 +1,7 @@
 //! Decides whether an undo has helped: its service must serve for a while, and no other one may be worse off.
 
+use crate::{Finding, Watch};
+use protocol_types::{id::Name, service_health::ServiceHealth, verdict::Verdict};
 use std::time::Duration;
 
 /// How long a service has to recover, and how long its check must then pass.
@@ -32,6 +34,57 @@ pub enum Decision {
     /// The earlier state is known to be broken, and nothing speaks against this one.
     KeepUnproven,
     PutBack(String),
+}
+
+impl Finding {
+    /// For a check that has passed before an undo. `are_sites` says that the undo is for a site too.
+    pub fn harm_to(&self, check: &Name, are_sites: bool) -> Option<String> {
+        // One site must not return at the cost of another. A job or a session may end at any time.
+        let (details, is_gone) = (&self.details, self.details.is_absent && are_sites);
+        (self.verdict == Verdict::Fail || details.is_starting || details.is_stopped() || is_gone)
+            .then(|| format!("check \"{check}\" no longer passed: {}", self.summary))
+    }
+}
+
+impl Watch {
+    /// Judges a run of the check that an undo is for.
+    pub fn recovery(
+        &self,
+        check: &Name,
+        service: Option<&String>,
+        found: Finding,
+        now: Duration,
+    ) -> Recovery {
+        match found.verdict {
+            _ if ServiceHealth::is_proven_by(found.verdict, &found.details) => {
+                Recovery::Serves(None)
+            }
+            // A service is not called stable for a while after a crash loop.
+            Verdict::Warn if service.is_some_and(|it| self.is_on_trial(it, now)) => {
+                Recovery::Serves(None)
+            }
+            Verdict::Pass | Verdict::Unknown if self.is_unproven(check) => Recovery::Unproven(None),
+            Verdict::Pass | Verdict::Warn | Verdict::Fail | Verdict::Unknown => {
+                Recovery::Fails(found.summary)
+            }
+        }
+    }
+
+    /// Adds the harm that another check has shown, or else the worst deviation since the undo has begun.
+    pub fn with_harm(
+        &self,
+        recovery: Recovery,
+        shown: Option<String>,
+        began: Duration,
+        now: Duration,
+    ) -> Recovery {
+        let harm = shown.map(Harm::Confirmed).or_else(|| self.harm_since(began, now));
+        match recovery {
+            Recovery::Fails(_) => recovery,
+            Recovery::Unproven(_) => Recovery::Unproven(harm),
+            Recovery::Serves(_) => Recovery::Serves(harm),
+        }
+    }
 }
 
 #[derive(Debug, Default)]

@@ -20,7 +20,7 @@ pub(crate) struct Selection {
     all: Vec<Written>,
     /// The places of the documents that come with a name: the check, its runbooks, and a runbook that is called so.
     by_name: BTreeMap<String, Vec<usize>>,
-    /// Those that matter without being named.
+    /// The documents that matter although no test names them.
     always: Vec<usize>,
 }
 

@@ -162,7 +162,7 @@ impl ChosenService {
         Ok(Self { peer: peer.ok_or_else(missing)?, row })
     }
 
-    /// Those of its own checks, of the outages that it has suffered or caused, and of its unreachable host. Newest first.
+    /// The incidents of its checks, of its outages, and of its unreachable host. Newest first.
     pub fn incidents<'a>(
         &self,
         agent: &'a Agent,

@@ -5,14 +5,12 @@ use crate::{checks::check_runner, context::Daemon, steps::step_error::StepError}
 use futures::{StreamExt, stream};
 use node_changes::{Undo, contract::check_undo, local_undo::keep_versions_as};
 use node_disk::blocking::run_blocking;
-use node_probes::checks::Judged;
 use node_system::services::uptime;
 use protocol::{
     agent::output::Variables,
     document::{Check, Probe},
-    types::{service_health::ServiceHealth, verdict::Verdict},
 };
-use protocol_watch::{Decision, Harm, Input, Proof, Recovery};
+use protocol_watch::{Decision, Input, Proof, Recovery};
 use std::{
     collections::BTreeSet,
     time::{Duration, SystemTime},
@@ -170,16 +168,11 @@ impl Restoration<'_> {
         let loaded_at = Instant::now();
         loop {
             facts.forget();
-            let recovery = match self.look().await {
-                Err(summary) => Recovery::Fails(summary),
-                Ok(is_proven) => {
-                    let harm = harms(daemon, own, others).await.into_iter().flatten().next();
-                    let harm = harm
-                        .map(Harm::Confirmed)
-                        .or_else(|| facts.services().ask(|it| it.harm_since(began, uptime())));
-                    if is_proven { Recovery::Serves(harm) } else { Recovery::Unproven(harm) }
-                }
-            };
+            let mut recovery = self.look().await;
+            if !matches!(recovery, Recovery::Fails(_)) {
+                let harm = harms(daemon, own, others).await.into_iter().flatten().next();
+                recovery = facts.services().ask(|it| it.with_harm(recovery, harm, began, uptime()));
+            }
             match proof.record(loaded_at.elapsed(), recovery) {
                 Some(Decision::Keep) => return Ok(done),
                 Some(Decision::KeepUnproven) => return Ok(done + ", but no client has come since"),
@@ -189,28 +182,11 @@ impl Restoration<'_> {
         }
     }
 
-    /// Whether the check has evidence that its service serves. The error is the summary of its failure.
-    async fn look(&self) -> Result<bool, String> {
-        let Some((check, variables)) = self.check else { return Ok(true) };
-        let services = self.daemon.host.facts.services();
-        let Judged { run, details, .. } =
-            Box::pin(check_runner::judge(self.daemon, check, variables.clone())).await;
-        match run.verdict {
-            _ if ServiceHealth::is_proven_by(run.verdict, &details) => Ok(true),
-            // A service is not called stable for a while after a crash loop.
-            Verdict::Warn
-                if self
-                    .involved
-                    .first()
-                    .is_some_and(|it| services.ask(|watch| watch.is_on_trial(it, uptime()))) =>
-            {
-                Ok(true)
-            }
-            Verdict::Pass | Verdict::Unknown if services.ask(|it| it.is_unproven(&check.name)) => {
-                Ok(false)
-            }
-            Verdict::Pass | Verdict::Warn | Verdict::Fail | Verdict::Unknown => Err(run.summary),
-        }
+    async fn look(&self) -> Recovery {
+        let Some((check, variables)) = self.check else { return Recovery::Serves(None) };
+        let judged = Box::pin(check_runner::judge(self.daemon, check, variables.clone())).await;
+        let (memory, service) = (self.daemon.host.facts.services(), self.involved.first());
+        memory.ask(|it| it.recovery(&check.name, service, judged.finding(), uptime()))
     }
 }
 
@@ -254,13 +230,10 @@ fn checks_that_have_passed(daemon: &Daemon, own: Option<&Check>) -> Vec<CheckCal
 /// Runs these checks, and has a sentence for each one that no longer passes.
 async fn harms(daemon: &Daemon, own: Option<&Check>, checks: &[CheckCall]) -> Vec<Option<String>> {
     let harm = |(check, variables): CheckCall| async move {
-        let Judged { run, details, .. } =
-            Box::pin(check_runner::judge(daemon, &check, variables)).await;
-        // One site must not return at the cost of another. A job or a session may end at any time.
-        let is_gone = details.is_absent
-            && own.into_iter().chain([&check]).all(|it| matches!(it.probe, Probe::Site(_)));
-        (run.verdict == Verdict::Fail || details.is_starting || details.is_stopped() || is_gone)
-            .then(|| format!("check \"{}\" no longer passed: {}", check.name, run.summary))
+        let judged = Box::pin(check_runner::judge(daemon, &check, variables)).await;
+        let are_sites =
+            own.into_iter().chain([&check]).all(|it| matches!(it.probe, Probe::Site(_)));
+        judged.finding().harm_to(&check.name, are_sites)
     };
     stream::iter(checks.to_vec()).map(harm).buffered(CHECKS_AT_ONCE).collect().await
 }

@@ -94,7 +94,7 @@ impl Files {
         durable_file::write_durably(&path, &packed, PRIVATE)
     }
 
-    /// What an earlier agent has left in the journal, oldest first.
+    /// The entries of an earlier agent in the journal, oldest first.
     pub(super) fn replay(&self, mut add: impl FnMut(Histories)) -> io::Result<()> {
         // After a rollback, a release without a journal has written later minutes, which these would push out.
         let written = self.list()?.into_iter().map(|it| it.written).max();
@@ -205,7 +205,7 @@ impl Files {
         self.finish()?;
         let mut short_lived = 0..SHORT_LIVED_MAX;
         recent.retain(|name, _| current.contains(name) || short_lived.next().is_some());
-        // What is left of a failed try may be all the room that the disk had.
+        // The rest of a failed try may take all the room that the disk had.
         self.rewrite(recent, current)
             .or_else(|error| remove_folder(&self.beside(UNFINISHED)).and(Err(error)))
     }

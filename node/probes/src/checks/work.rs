@@ -16,34 +16,11 @@ use node_system::{
         work::{self, Subject},
     },
 };
-use parking_lot::Mutex;
 use protocol::document::{Check, spec::ServiceName};
 use protocol_watch::{Finding, Run, Sample, ServiceId};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
-
-/// The `container` check notices a removal within this time.
-const LISTED_FOR: Duration = Duration::from_secs(60);
+use std::time::Duration;
 
 struct Units(Vec<String>);
-
-/// These stay items for a while after their end.
-#[derive(Default)]
-struct RecentContainers(Mutex<BTreeMap<String, Duration>>);
-
-impl RecentContainers {
-    fn keep(&self, name: &str) {
-        self.0.lock().insert(name.to_owned(), uptime() + LISTED_FOR);
-    }
-
-    fn names(&self) -> BTreeSet<String> {
-        let mut all = self.0.lock();
-        all.retain(|_, until| uptime() < *until);
-        all.keys().cloned().collect()
-    }
-}
 
 #[derive(Default)]
 struct Memory {
@@ -69,7 +46,7 @@ pub(crate) async fn candidates(facts: &Facts) -> HostResult<Vec<String>> {
         });
         names.clone_from(&found.await.as_ref().as_ref()?.0);
     }
-    let mut containers = facts.shared::<RecentContainers>().names();
+    let mut containers = facts.services().ask(|it| it.recent_containers(uptime()));
     containers.extend(engines::known(facts, None, |it| it.was_seen_running));
     names.extend(containers.iter().map(|name| format!("container:{name}")));
     Ok(names)
@@ -122,7 +99,6 @@ pub(super) async fn probe(
         let Some((_, subject)) = memory.container.clone() else {
             return ended_container(facts, check, name, environment).await;
         };
-        facts.shared::<RecentContainers>().keep(name);
         subject
     };
     service::accept(facts, &subject.id, environment);
@@ -154,11 +130,7 @@ async fn ended_container(
     service::accept(facts, &id, environment);
     let expected = facts.services().get(&id).expected;
     let is_removed = expected.uninstalled_at.is_some() || expected.origin.is_lost;
-    let sampled = work::examine_ended(facts, check, &id, is_removed).await?;
-    if is_removed && !facts.services().ask(|it| it.lost_ports(&id)).is_empty() {
-        facts.shared::<RecentContainers>().keep(name);
-    }
-    Ok(sampled.finding.into())
+    Ok(work::examine_ended(facts, check, &id, is_removed).await?.finding.into())
 }
 
 /// The `container` check reports an engine that doesn't answer.

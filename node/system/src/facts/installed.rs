@@ -1,4 +1,4 @@
-//! What dpkg or rpm has installed. All calls here block.
+//! The packages of dpkg or rpm. All calls here block.
 
 use crate::{access::Writer, checksum::sha256};
 use data_encoding::HEXLOWER;

@@ -36,10 +36,10 @@ use crate::{
 };
 pub use containers::is_starting;
 use files::{Files, Port, Root, WrittenSite};
-use parking_lot::Mutex;
-use protocol_watch::{ServiceId, life::Life};
+use protocol_watch::Input;
+use protocol_watch::ServiceId;
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     net::SocketAddr,
     path::{Path, PathBuf},
     time::Duration,
@@ -154,10 +154,6 @@ pub struct Sites {
     pub container_pids: Vec<i32>,
 }
 
-/// The server of each site that was found before.
-#[derive(Default)]
-struct EarlierSites(Mutex<BTreeMap<String, String>>);
-
 /// Whether a process with this name has sites.
 pub fn is_server(program: &str) -> bool {
     SERVERS.iter().any(|server| server.units.contains(&program))
@@ -203,7 +199,8 @@ async fn read(facts: &Facts) -> HostResult<Sites> {
             found.add((&state.name, None), written, &files, &Ports::Own(sockets));
         }
         containers::add(&mut found, containers.as_ref().as_ref()?, &proc, host.services());
-        found.record_removals(&host);
+        let urls = found.sites.iter().map(|it| it.url.clone()).collect();
+        host.services().tell(Input::SitesListed { urls, servers: found.units.clone() });
         Ok(found)
     });
     reading.await?
@@ -283,25 +280,6 @@ impl Server {
 }
 
 impl Sites {
-    fn record_removals(&self, facts: &Facts) {
-        let earlier = facts.shared::<EarlierSites>();
-        let (mut earlier, urls) =
-            (earlier.0.lock(), BTreeSet::from_iter(self.sites.iter().map(|it| &it.url)));
-        let record = |url: &str, is_gone| {
-            if facts.services().ask(|it| it.has_answered(url)) {
-                facts.services().live(&ServiceId::site(url), Life::SiteListed { is_gone });
-            }
-        };
-        let gone =
-            earlier.extract_if(.., |url, unit| !urls.contains(url) && self.units.contains(unit));
-        gone.for_each(|(url, _)| record(&url, true));
-        for Site { url, unit, .. } in &self.sites {
-            if earlier.insert(url.clone(), unit.clone()).is_none() {
-                record(url, false);
-            }
-        }
-    }
-
     /// Leaves out the sites on ports that the server doesn't have open. Their edit is not loaded yet.
     fn add(
         &mut self,

@@ -85,7 +85,7 @@ impl Settings {
                 Some(value) => {
                     let mut new = Self::default();
                     new.add("", &value);
-                    // Of two routers with one name, the first one counts.
+                    // The first router with a name counts.
                     for name in self.names("http.routers") {
                         new.0.retain(|key, _| !key.starts_with(&format!("http.routers.{name}.")));
                     }

@@ -1,4 +1,4 @@
-//! What the managers and the kernel show of the life of a service, and what its history learns from that.
+//! The events in the life of a service. Its history learns from them.
 
 use super::{
     DataSpace, End, Ending, Purpose, ServiceHistory, ServiceRun, expectations::ContainerOrigin,
@@ -13,7 +13,7 @@ pub enum Life {
     UnitIsUp(UnitRole),
     UnitIsDown(UnitDown),
     Container(Box<ContainerRun>),
-    /// What the events of an engine show about the end of this run. Only Podman has `by_user`.
+    /// The end of this run, according to the events of its engine. Only Podman has `by_user`.
     ContainerEnded {
         run: String,
         was_stopped: Option<bool>,
@@ -48,10 +48,6 @@ pub enum Life {
         data_folder: Option<String>,
     },
     Space(DataSpace),
-    /// A site has left the configuration of its server, or is in it.
-    SiteListed {
-        is_gone: bool,
-    },
 }
 
 /// The latest run of a service of systemd.
@@ -168,10 +164,6 @@ impl ServiceHistory {
                 self.data_folder = data_folder.clone().or(self.data_folder.take());
             }
             Life::Space(space) => self.space = *space,
-            Life::SiteListed { is_gone } => {
-                let gone_at = &mut self.expected.uninstalled_at;
-                *gone_at = is_gone.then(|| gone_at.unwrap_or(now.wall));
-            }
         }
     }
 

@@ -14,7 +14,7 @@ use std::time::Duration;
 /// A container that was removed after its crash may never return under that name.
 const MISSED_FOR: Duration = Duration::from_secs(86_400);
 
-/// What an engine says about a container.
+/// A container, according to its engine.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ContainerStatus {
     pub state: ContainerState,

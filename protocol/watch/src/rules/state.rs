@@ -57,6 +57,8 @@ pub(crate) struct Trial {
 #[derive(Debug, Default)]
 pub(crate) struct Recent {
     pub(crate) watched_since: Option<Duration>,
+    /// The latest sample in which it has run, or in which clients could miss it.
+    pub(crate) needed_at: Option<Duration>,
     pub(crate) load: Option<String>,
     pub(crate) repaired_at: Option<Duration>,
     pub(crate) down_since: Option<Duration>,

@@ -37,7 +37,7 @@ struct Recording {
     stored: serde_json::Value,
     /// Each with the milliseconds of both clocks.
     inputs: Vec<(u64, u64, Input)>,
-    /// What its steps were told to do. Only a story that has ended right has them.
+    /// The orders for its steps. Only a story that has ended right has them.
     #[serde(default)]
     acts: Vec<(ServiceId, Act)>,
 }

@@ -5,6 +5,7 @@ mod corpus;
 mod gate;
 mod healing;
 mod host;
+mod looks;
 mod outages;
 mod search;
 mod services;

@@ -20,7 +20,10 @@ use protocol_types::{
     time::{Now, Timestamp},
 };
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// Containers and instances of units come and go.
 const KEPT_MAX: usize = 8_192;
@@ -105,6 +108,7 @@ impl Watch {
             Input::Started { has_booted } => self.resume(has_booted, now),
             Input::Lived { id, life } => self.change_history(&id, now, |it| it.follow(&life, now)),
             Input::Recorded { name, files } => self.record_files(&name, files.map(|it| *it)),
+            Input::SitesListed { urls, servers } => self.follow_sites(&urls, &servers, now),
             Input::Sampled { check, id, sample } => {
                 outputs = self.sampled(Asker { check: &check, id: &id, now }, &sample);
             }
@@ -253,6 +257,20 @@ impl Watch {
         self.services
             .entry(id.clone())
             .and_modify(|it| (it.good.roles, it.good.ports) = Default::default());
+    }
+
+    /// The survey names a site that has answered, and has left the settings of its server.
+    fn follow_sites(&mut self, urls: &BTreeSet<String>, servers: &BTreeSet<String>, now: Now) {
+        for (id, site) in self.services.iter_mut().filter(|it| it.1.good.site.normal.is_some()) {
+            let gone_at = &mut site.life.expected.uninstalled_at;
+            let before = *gone_at;
+            if urls.contains(&id.name) {
+                *gone_at = None;
+            } else if servers.contains(&site.good.server.name) {
+                gone_at.get_or_insert(now.wall);
+            }
+            self.is_unsaved |= *gone_at != before;
+        }
     }
 
     /// A scan only knows the name. Among containers of two engines, it has found the one that runs.

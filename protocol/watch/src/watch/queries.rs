@@ -1,4 +1,4 @@
-//! What the host can ask the watcher. No question changes it.
+//! The questions of the host. None of them changes the watcher.
 
 use super::Watch;
 use crate::{
@@ -28,10 +28,12 @@ use protocol_types::{
 };
 use std::{collections::BTreeSet, time::Duration};
 
+/// The `container` check notices a removal within this time.
+const LISTED_FOR: Duration = Duration::from_secs(60);
 /// A quiet site is still in use this long after its latest visitor.
 const NEXT_VISITOR_WITHIN: Duration = Duration::from_secs(300);
 
-/// What to sample.
+/// For the samplers.
 impl Watch {
     pub fn is_empty(&self) -> bool {
         self.services.is_empty() && self.told.is_empty()
@@ -76,6 +78,13 @@ impl Watch {
             id.kind == ServiceKind::Unit
                 && (should_run || was_up || has_failed_job || awaits_update)
         })
+    }
+
+    /// These stay items of `work` for a while after their end.
+    pub fn recent_containers(&self, now: Duration) -> BTreeSet<String> {
+        let is_recent = |it: &Service| it.recent.needed_at.is_some_and(|at| now < at + LISTED_FOR);
+        let all = self.services.iter().filter(|(id, it)| id.is_container() && is_recent(it));
+        all.map(|(id, _)| id.name.clone()).collect()
     }
 
     pub fn names(&self, fits: impl Fn(&ServiceId, &ServiceHistory) -> bool) -> Vec<String> {
@@ -183,7 +192,7 @@ impl Watch {
     }
 }
 
-/// What is known about a failure.
+/// For the search for a cause, and for the gate.
 impl Watch {
     pub const fn loss(&self) -> Option<&(Timestamp, String)> {
         self.loss.as_ref()
@@ -353,7 +362,7 @@ impl Watch {
     }
 
     /// Whether its service runs, and no client has come since its repair.
-    pub fn is_unproven(&self, check: &Name) -> bool {
+    pub(crate) fn is_unproven(&self, check: &Name) -> bool {
         let own = self.id_of(check).and_then(|id| self.services.get(&id));
         own.filter(|it| it.recent.down_since.is_none()).is_some_and(|own| {
             service::worst(own)
@@ -362,7 +371,7 @@ impl Watch {
     }
 
     /// The worst deviation in the work of a service that had none before this time.
-    pub fn harm_since(&self, began: Duration, now: Duration) -> Option<Harm> {
+    pub(crate) fn harm_since(&self, began: Duration, now: Duration) -> Option<Harm> {
         let all = self.services.iter().filter(|(_, it)| it.good.server.name.is_empty()).filter_map(
             |(ServiceId { name, .. }, service)| {
                 let own = || {

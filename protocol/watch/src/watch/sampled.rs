@@ -26,6 +26,15 @@ impl Watch {
         let (name, server) = (&asker.id.name, self.server_of(&asker.id.name).unwrap_or_default());
         let health = self.judge(asker, sample);
         let effect = health.effect();
+        let is_missed = matches!(sample, Sample::Down { is_removed: true, .. })
+            && !self.lost_ports(asker.id).is_empty();
+        if let Some(own) = self
+            .services
+            .get_mut(asker.id)
+            .filter(|_| is_missed || matches!(sample, Sample::Work(_)))
+        {
+            own.recent.needed_at = Some(asker.now.mono);
+        }
         let finding = match sample {
             Sample::Ports(ports) => of_ports(&health, name, !ports.open.is_empty()),
             Sample::Down { .. } => Finding::of_health(&health, name, name).with_effect(effect),

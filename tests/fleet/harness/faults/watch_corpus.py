@@ -38,12 +38,12 @@ def mark_passed_on(calls):
             if earlier and (earlier["verdict"], earlier["summary"][:40]) == (finding["verdict"], finding["summary"][:40]):
                 finding["summary"] = PASSED_ON
         if "Sampled" in given or "Looked" in given:
-            latest |= {fields["check"]: one["Finding"] for one in outputs if "Finding" in one}
+            latest.update((fields["check"], one["Finding"]) for one in outputs if "Finding" in one)
 
 
 def recording(records, is_right):
     """Only a story that has ended right says what its steps must do."""
-    records_of_watcher = [one for one in records if "watch" in one and not {"Recorded", "Told"} & set(one["watch"][1])]
+    records_of_watcher = [one for one in records if "watch" in one and not {"Recorded", "SitesListed", "Told"} & set(one["watch"][1])]
     calls = [one["watch"] for one in records_of_watcher]
     mark_passed_on(calls)
     inputs = [[one["at"], mono["secs"] * 1000 + mono["nanos"] // 10**6, given] for one, (mono, given, _) in zip(records_of_watcher, calls, strict=True)]

@@ -106,7 +106,7 @@ pub async fn record(
     Ok(memory.get(&id))
 }
 
-/// What the `container` probe needs to know.
+/// The facts for the `container` probe.
 pub async fn status(
     facts: &Facts,
     container: &Container,
