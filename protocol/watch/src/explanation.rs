@@ -4,11 +4,16 @@ use crate::{ReasonToAsk, RestartFindings};
 use protocol_changes::{Basis, Diagnosis, Undo};
 use protocol_types::{
     report::{Server, SharedCause},
+    service_status::ServiceStatus,
     shared_change::{EditId, Packages},
     time::Timestamp,
 };
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
+
+/// An outage can last for days, so the pause between two searches grows with it.
+const PAUSE_MIN: Duration = Duration::from_secs(8);
+const PAUSE_MAX: Duration = Duration::from_secs(300);
 
 /// Stored on the host as JSON, so a new field needs a default.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -77,5 +82,22 @@ impl Explanation {
             awaits_backend,
             ..self
         }
+    }
+}
+
+/// The latest search for the cause of a failure. Its texts are not redacted, so it is not stored.
+#[derive(Debug, Clone)]
+pub struct Inquiry {
+    pub found: Explanation,
+    pub found_at: Duration,
+    pub(crate) began: Duration,
+    /// The state of the service at that time.
+    pub(crate) status: Option<ServiceStatus>,
+}
+
+impl Inquiry {
+    pub(crate) fn is_current(&self, status: Option<ServiceStatus>, now: Duration) -> bool {
+        let pause = (self.found_at.saturating_sub(self.began) / 4).clamp(PAUSE_MIN, PAUSE_MAX);
+        now < self.found_at + pause && self.status == status
     }
 }

@@ -1,7 +1,7 @@
 //! Says whether a running service fails all its clients, as far as checks and logs show that. The gate needs this proof.
 
 use crate::{
-    CheckKind, ServiceId,
+    CheckKind, ServiceId, Suspect,
     deviation::{Deviation, LOADS_WITHIN, Signal},
     reason_to_ask::ReasonToAsk,
     requests::{ALL, GAVE_UP, Tally},
@@ -25,24 +25,6 @@ const PROBE_FAILS_FOR: Duration = Duration::from_secs(25);
 const WORK_COUNTS_FOR: Duration = Duration::from_secs(20);
 /// An older answer of a site may be from before the failure.
 const ANSWER_COUNTS_FOR: Duration = Duration::from_secs(3);
-
-/// A running service, as the host knows it right before a restart.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub struct Suspect {
-    /// The search for the cause doesn't know the engine of a container. The host adds that with the facts about the run.
-    pub id: ServiceId,
-    pub started: Duration,
-    /// It has taken a connection since its start.
-    pub has_served: bool,
-    /// All sites that it stands behind.
-    pub sites: Vec<String>,
-    /// Their server.
-    pub proxy: Option<ServiceId>,
-    pub is_only_backend: bool,
-    /// The check of its health address or of its container's health, if that is what has failed.
-    pub probe: Option<Name>,
-    pub keeps_data: bool,
-}
 
 /// How a service fails all its clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -20,6 +20,7 @@
 //! - `watch` has the entry, `Watch::handle(now, input)`.
 
 mod absence;
+mod check_result;
 mod deviation;
 mod explanation;
 mod finding;
@@ -48,6 +49,7 @@ mod sample;
 mod search;
 mod service;
 mod step;
+mod suspect;
 mod swarm;
 #[cfg(test)]
 mod tests;
@@ -57,15 +59,16 @@ mod undo;
 mod watch;
 
 pub use absence::Unlisted;
+pub use check_result::{CheckKind, CheckResult, MeshFacts, Target};
 pub use deviation::Client;
-pub use explanation::Explanation;
+pub use explanation::{Explanation, Inquiry};
 pub use finding::{Finding, Source};
 pub use good_state::GoodState;
 pub use hanging_requests::{Thread, Wait, Waits};
-pub use healing::{Stall, Suspect};
+pub use healing::Stall;
 pub use health::{Effect, Fault, Health};
 pub use id::{ServiceId, ServiceKind, is_program};
-pub use input::{Act, Ask, CheckKind, CheckResult, Input, MeshFacts, Output, Searched, Target};
+pub use input::{Act, Ask, Input, Output, Searched};
 pub use left_down::DownFacts;
 pub use logged::{Logged, Shape};
 pub use outage::KnownOutage;
@@ -95,8 +98,9 @@ pub use search::{
     trail::Dependency,
 };
 pub use step::Step;
+pub use suspect::Suspect;
 pub use swarm::{SwarmTask, TaskState};
 pub use told::Told;
 pub use traffic::Traffic;
 pub use undo::{Decision, Harm, Proof, Recovery};
-pub use watch::{Watch, checked::Inquiry};
+pub use watch::Watch;

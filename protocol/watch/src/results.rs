@@ -4,11 +4,10 @@
 //! moment. Such a result must last before it ends an incident.
 
 use crate::{
-    CheckKind, CheckResult, Finding, ServiceId,
+    CheckKind, CheckResult, Finding, Inquiry, ServiceId,
     health::{Effect, Fault, Health},
     life::ANSWERS_WITHIN,
     past::Past,
-    watch::checked::Inquiry,
 };
 use protocol_types::{
     healing::Cure,

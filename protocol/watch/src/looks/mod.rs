@@ -2,20 +2,21 @@
 //!
 //! The history of the service must have the same moment already, from a [`Life`](crate::life::Life).
 
+mod asker;
 mod container;
 mod launch;
 mod program;
 mod unit;
 mod unit_state;
 
+pub(crate) use asker::Asker;
 pub use container::{ContainerState, ContainerStatus, LostNetwork, RemovalFacts};
 pub use launch::LaunchFacts;
 pub use unit::UnitFacts;
 pub(crate) use unit::of_ports;
 pub use unit_state::{ActiveState, UnitStatus};
 
-use crate::{Finding, ServiceId, SwarmTask, Unlisted, Watch, life::ServiceFacts};
-use protocol_types::{id::Name, time::Now};
+use crate::{Finding, SwarmTask, Unlisted, Watch, life::ServiceFacts};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -71,21 +72,6 @@ pub enum Look {
         probed: Finding,
         facts: LaunchFacts,
     },
-}
-
-/// Who looks at what, and when.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Asker<'a> {
-    pub(crate) check: &'a Name,
-    pub(crate) id: &'a ServiceId,
-    pub(crate) now: Now,
-}
-
-impl Asker<'_> {
-    /// Whether a user has written the check for this one service.
-    fn is_written(self) -> bool {
-        self.check.item().is_none()
-    }
 }
 
 impl Watch {

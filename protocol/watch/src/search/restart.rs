@@ -4,7 +4,7 @@ use super::{
     Search,
     routes::{Backend, ServerKind, SiteRoute},
 };
-use crate::{healing::Suspect, reason_to_ask::ReasonToAsk};
+use crate::{Suspect, reason_to_ask::ReasonToAsk};
 use protocol_changes::ServiceNow;
 use protocol_types::report::Server;
 use serde::{Deserialize, Serialize};

@@ -19,7 +19,7 @@ use std::{
 /// The summary of a finding that was an output of the watcher.
 const PASSED_ON: &str = "=";
 const ROUNDS_MIN: usize = 300;
-const KILLS_PER_STORY: usize = 20;
+const KILLS_PER_HOST: usize = 20;
 const RESTARTS_PER_HOST: usize = 3;
 
 #[derive(Deserialize)]
@@ -37,13 +37,13 @@ struct Recording {
     stored: serde_json::Value,
     /// Each with the milliseconds of both clocks.
     inputs: Vec<(u64, u64, Input)>,
-    /// The orders for its steps. Only a story that has ended right has them.
+    /// The orders for its steps. Only a round that has ended right has them.
     #[serde(default)]
     acts: Vec<(ServiceId, Act)>,
 }
 
 #[derive(Default)]
-struct Story<'a> {
+struct Replay<'a> {
     outcomes: Vec<Outcome<'a>>,
     acts: Vec<(ServiceId, Act)>,
 }
@@ -103,16 +103,16 @@ fn pass_on(input: &mut Input, latest: &mut BTreeMap<Name, Finding>) -> bool {
 
 impl Recording {
     /// The agent is killed after the outcome with this number. The next one has what it has asked to store.
-    fn replay(&self, killed_after: Option<usize>) -> Story<'_> {
+    fn replay(&self, killed_after: Option<usize>) -> Replay<'_> {
         let (mut watch, mut stored) =
             (Watch::deserialize(&self.stored).unwrap(), self.stored.to_string());
-        let (mut story, mut latest) = (Story::default(), BTreeMap::new());
+        let (mut replay, mut latest) = (Replay::default(), BTreeMap::new());
         for (at, mono, recorded) in &self.inputs {
             let now = Now { wall: Timestamp::from_millis(*at), mono: Duration::from_millis(*mono) };
             if let Input::Started { .. } = recorded {
                 watch = serde_json::from_str(&serde_json::to_string(&watch).unwrap()).unwrap();
             }
-            let (count, mut input) = (story.outcomes.len(), recorded.clone());
+            let (count, mut input) = (replay.outcomes.len(), recorded.clone());
             let is_passed_on = pass_on(&mut input, &mut latest);
             let given = if let Input::Checked { result, .. } = &input {
                 Some(result.finding.verdict)
@@ -131,7 +131,7 @@ impl Recording {
                         latest.insert(check.clone(), *it);
                     }
                     (Output::Act(act), Input::Wished { id, .. }) => {
-                        story.acts.push((id.clone(), act))
+                        replay.acts.push((id.clone(), act))
                     }
                     _ => {}
                 }
@@ -140,7 +140,7 @@ impl Recording {
                 continue;
             };
             let held = watch.checks.0[check].latest.sampled.as_ref();
-            story.outcomes.push(Outcome {
+            replay.outcomes.push(Outcome {
                 at: *at,
                 check,
                 verdict: held.map_or(given, |it| it.1.verdict),
@@ -157,7 +157,7 @@ impl Recording {
                 watch.handle(now, Input::Started { has_booted: false });
             }
         }
-        story
+        replay
     }
 }
 
@@ -244,18 +244,19 @@ fn restart_of_the_agent_ends_no_outage_and_keeps_its_times() {
     assert!(compared > ROUNDS_MIN, "only {compared} results were compared");
 }
 
-fn stories() -> impl Iterator<Item = (&'static str, &'static Recording)> {
+fn hosts_with_repairs() -> impl Iterator<Item = (&'static str, &'static Recording)> {
     let hosts = ROUNDS.iter().flat_map(|it| it.hosts.iter().map(|host| (it.name.as_str(), host)));
     hosts.filter(|(_, host)| !host.acts.is_empty())
 }
 
 #[test]
-fn samples_lead_to_the_repairs_that_have_ended_each_story_right() {
-    for (name, host) in stories() {
+fn samples_lead_to_the_repairs_that_have_ended_each_round_right() {
+    for (name, host) in hosts_with_repairs() {
         assert_eq!(host.replay(None).acts, host.acts, "{name}");
     }
-    let has =
-        |fits: fn(&Act) -> bool| stories().any(|(_, it)| it.acts.iter().any(|it| fits(&it.1)));
+    let has = |fits: fn(&Act) -> bool| {
+        hosts_with_repairs().any(|(_, it)| it.acts.iter().any(|it| fits(&it.1)))
+    };
     assert!(
         has(|it| *it == Act::Repair(gate::Wish::Start)) && has(|it| matches!(it, Act::Decline(_)))
     );
@@ -264,13 +265,13 @@ fn samples_lead_to_the_repairs_that_have_ended_each_story_right() {
 /// Each result that is no pass is a moment of the kill, and so is the one before it.
 #[test]
 fn restart_of_the_agent_changes_no_repair() {
-    for (name, host) in stories() {
+    for (name, host) in hosts_with_repairs() {
         let plain = host.replay(None).outcomes;
         let eventful = plain
             .windows(2)
             .enumerate()
             .filter(|(_, it)| it.iter().any(|it| it.verdict != Verdict::Pass));
-        for (place, _) in eventful.take(KILLS_PER_STORY) {
+        for (place, _) in eventful.take(KILLS_PER_HOST) {
             assert_eq!(host.replay(Some(place)).acts, host.acts, "{name}, after result {place}");
         }
     }

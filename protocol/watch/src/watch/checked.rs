@@ -2,7 +2,7 @@
 
 use super::Watch;
 use crate::{
-    Act, Ask, CheckKind, CheckResult, Explanation, Finding, Output, Searched,
+    Act, Ask, CheckKind, CheckResult, Explanation, Finding, Inquiry, Output, Searched,
     repair::{ChangeEvidence, fit_repair, fit_restart},
     results::Cause,
 };
@@ -19,9 +19,6 @@ use protocol_types::{
 };
 use std::time::Duration;
 
-/// An outage can last for days, so the pause between two searches grows with it.
-const PAUSE_MIN: Duration = Duration::from_secs(8);
-const PAUSE_MAX: Duration = Duration::from_secs(300);
 /// The question of a backend on another host then stands for the message of its client.
 const BACKEND_ASKS_WITHIN: Duration = Duration::from_secs(40);
 /// Right after the setup, both hosts of a comparison need this long to record their services.
@@ -29,23 +26,6 @@ const RECORDED_WITHIN: Duration = Duration::from_secs(45);
 /// The results of a check show its cure within this time.
 const CURE_SHOWS_WITHIN: Duration = Duration::from_secs(120);
 const PORTS_MAX: usize = 8;
-
-/// The latest search for the cause of a failure. Its texts are not redacted, so it is not stored.
-#[derive(Debug, Clone)]
-pub struct Inquiry {
-    pub found: Explanation,
-    pub found_at: Duration,
-    began: Duration,
-    /// The state of the service at that time.
-    status: Option<ServiceStatus>,
-}
-
-impl Inquiry {
-    fn is_current(&self, status: Option<ServiceStatus>, now: Duration) -> bool {
-        let pause = (self.found_at.saturating_sub(self.began) / 4).clamp(PAUSE_MIN, PAUSE_MAX);
-        now < self.found_at + pause && self.status == status
-    }
-}
 
 impl Watch {
     pub fn inquiries(&self) -> impl Iterator<Item = (&Name, &Inquiry)> {
@@ -153,14 +133,14 @@ impl Watch {
                     earlier.as_ref().map_or(was_slow, |it| it.found.basis == Basis::Nothing);
                 // An undo gets a separate question.
                 let is_news = was_unknown && found.basis > Basis::Nothing && found.undo.is_empty();
-                let untold = pending.as_ref().and_then(|it| it.mesh.incident).filter(|it| {
+                let incident = pending.as_ref().and_then(|it| it.mesh.incident).filter(|it| {
                     is_news
                         && self.told.explanation(*it).is_none_or(|it| it.basis == Basis::Nothing)
                 });
                 let tell = |incident| {
                     Output::Act(Act::TellCause { incident, text: found.diagnosis.text() })
                 };
-                outputs.extend(untold.map(tell));
+                outputs.extend(incident.map(tell));
                 let inquiry = Inquiry {
                     found_at: now.mono,
                     began: earlier.map_or(now.mono, |it| it.began),

@@ -3,9 +3,9 @@
 use super::Watch;
 use crate::{
     CheckKind, Client, Harm, KnownOutage, Loads, ReasonToAsk, Search, ServiceId, ServiceKind,
-    Tally, Times, Told,
+    Suspect, Tally, Times, Told,
     deviation::{LOADS_WITHIN, Signal},
-    healing::{self, Stall, Suspect},
+    healing::{self, Stall},
     life::{CrashLoop, Expectations, ServiceHistory},
     outage,
     results::Check,

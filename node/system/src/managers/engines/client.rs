@@ -1,6 +1,6 @@
 //! A client for the API of Docker, which Podman also serves.
 
-use super::{answers::Listed, podman_socket};
+use super::{ContainerError, answers::Listed, error::SOCKETS, podman_socket};
 use crate::{
     certificates::Trust,
     facts::{Facts, Places},
@@ -16,23 +16,9 @@ use std::{
     sync::Arc,
 };
 
-pub(super) const SOCKETS: [&str; 2] = ["/run/docker.sock", podman_socket::USUAL];
-
 /// The rest of a longer answer is not read.
 const ANSWER_BYTES_MAX: usize = 16 << 20;
 const QUOTED_BYTES_MAX: usize = 4 << 10;
-
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum ContainerError {
-    #[error("there is no {}: start Docker, run `systemctl enable --now podman.socket`, or set \"socket\"", SOCKETS.join(" or "))]
-    NoEngine,
-    #[error("{socket}: {reason}")]
-    Engine { socket: PathBuf, reason: String },
-    #[error("there is no container {0}")]
-    Missing(String),
-    #[error("the incident is about no container: write its name in the runbook")]
-    Unnamed,
-}
 
 #[derive(Debug, Clone)]
 pub(super) struct Engine(pub(super) PathBuf);

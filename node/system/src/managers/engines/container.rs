@@ -1,8 +1,10 @@
 //! One container: its details, its log, and the orders for it.
 
 use super::{
+    ContainerError,
     answers::{Details, Event, Listed, State, label},
-    client::{ContainerError, Engine, SOCKETS, engines},
+    client::{Engine, engines},
+    error::SOCKETS,
     events,
 };
 use crate::{environment::Environment, facts::service_memory::uptime};

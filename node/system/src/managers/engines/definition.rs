@@ -2,10 +2,7 @@
 //!
 //! Its text has one line for each part that people compare. A comment at its end has the whole of it.
 
-use super::{
-    answers::STOPPED_LABEL,
-    client::{ContainerError, Engine, SOCKETS},
-};
+use super::{ContainerError, answers::STOPPED_LABEL, client::Engine, error::SOCKETS};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use std::{

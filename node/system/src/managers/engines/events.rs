@@ -3,10 +3,7 @@
 //! Docker keeps only 256 events, and health checks fill them within minutes. So the agent listens, and keeps those
 //! about ends. It asks the engine too, for the time in which it didn't listen.
 
-use super::{
-    answers::Event,
-    client::{ContainerError, Engine},
-};
+use super::{ContainerError, answers::Event, client::Engine};
 use jiff::Timestamp;
 use parking_lot::Mutex;
 use reqwest::Method;

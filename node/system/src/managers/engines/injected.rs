@@ -3,7 +3,7 @@
 //! No definition has them, so a new container gets them from the one that it replaces. They come in a tar archive, which
 //! has whole seconds. So their time tells them from the files of a program, whichever Compose file has named them.
 
-use super::{answers::Details, client::ContainerError, definition::docker};
+use super::{ContainerError, answers::Details, definition::docker};
 use data_encoding::BASE64;
 use jiff::Timestamp;
 use reqwest::Method;

@@ -1,7 +1,8 @@
 //! Tags the earlier images of Docker that `protocol_changes` chooses, and deletes those that it gives up.
 
 use super::{
-    client::{ContainerError, Engine, docker, must_rest},
+    ContainerError,
+    client::{Engine, docker, must_rest},
     events, listing,
 };
 use crate::facts::{FRESH, Facts, RECENT, filesystems, service_memory::uptime};

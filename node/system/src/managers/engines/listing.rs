@@ -3,8 +3,9 @@
 //! One request lists them. Only a container that has changed since the last list is asked for its details.
 
 use super::{
+    ContainerError,
     answers::{Listed, label},
-    client::{ContainerError, Engine, engines, must_rest},
+    client::{Engine, engines, must_rest},
     container::Container,
     definition::Definition,
 };

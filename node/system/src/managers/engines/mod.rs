@@ -13,6 +13,7 @@ pub mod answers;
 mod client;
 mod container;
 pub mod definition;
+mod error;
 mod events;
 pub mod injected;
 pub mod kept_images;
@@ -23,6 +24,6 @@ pub mod quadlets;
 pub mod service;
 pub mod swarm;
 
-pub use client::ContainerError;
 pub use client::{ids, known, must_rest, running};
 pub use container::Container;
+pub use error::ContainerError;

@@ -1,8 +1,9 @@
 //! Remembers where each container has come from, and collects the facts about its removal.
 
 use super::{
+    ContainerError,
     answers::Details,
-    client::{ContainerError, Engine},
+    client::Engine,
     listing::{self, Containers},
 };
 use crate::{

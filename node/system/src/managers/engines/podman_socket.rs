@@ -12,7 +12,7 @@ use protocol::document::command::Command;
 use std::{path::Path, time::Duration};
 use tokio_util::sync::CancellationToken;
 
-pub(super) const USUAL: &str = "/run/podman/podman.sock";
+pub(super) const USUAL: &str = super::error::SOCKETS[1];
 const OWN: &str = "/run/hearten-podman.sock";
 
 /// Podman has a folder here for each container that it has run since the boot.

@@ -1,8 +1,9 @@
 //! Translates what Docker or Podman reports about a container into facts about a service.
 
 use super::{
+    ContainerError,
     answers::{Details, Event},
-    client::{ContainerError, docker},
+    client::docker,
     container::Container,
     origin,
     quadlets::{self, LOGGED_WITHIN},

@@ -1,7 +1,8 @@
 //! The services of Swarm, as a manager node lists them.
 
 use super::{
-    client::{ContainerError, Engine, docker},
+    ContainerError,
+    client::{Engine, docker},
     service::age,
 };
 use crate::facts::{Facts, Found, RECENT};

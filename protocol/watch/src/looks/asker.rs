@@ -1,0 +1,19 @@
+//! The occasion of a look or a sample.
+
+use crate::ServiceId;
+use protocol_types::{id::Name, time::Now};
+
+/// Who looks at what, and when.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Asker<'a> {
+    pub(crate) check: &'a Name,
+    pub(crate) id: &'a ServiceId,
+    pub(crate) now: Now,
+}
+
+impl Asker<'_> {
+    /// Whether a user has written the check for this one service.
+    pub(super) fn is_written(self) -> bool {
+        self.check.item().is_none()
+    }
+}
