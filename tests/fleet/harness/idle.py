@@ -12,7 +12,8 @@ from .system import wait_for
 PORTS = {"nginx": 80, "ssh": 22, "shop": 8080, "redis-server": 6379, "postgres": 5432, "memcached": 11211,
          "app-1": 8001, "app-2": 8002, "app-3": 8003}
 PROTOCOLS = {"nginx": "protocol http request /health", "redis-server": "protocol redis", "postgres": "protocol pgsql", "memcached": "protocol memcache"}
-WARM_UP = 150
+# Five minutes after its start, the agent fetches the packages of the services once.
+WARM_UP = 360
 # A process that has ended counts for the parent that has waited for it.
 TIMES = "cat /proc/[0-9]*/stat 2>/dev/null | sed 's/.*) //' | awk '{ sum += $12 + $13 + $14 + $15 } END { print sum }'"
 MEMORY = "for pid in $(pgrep -x 'monit|hearten|journalctl'); do cat /proc/$pid/status; done | awk '/^%s:/ { sum += $2 } END { print sum }'"
