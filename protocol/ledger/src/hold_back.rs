@@ -50,7 +50,7 @@ impl Ledger {
         freeze.chain(window.map(|until| HoldBack::Maintenance { until })).chain(pauses)
     }
 
-    /// Whether no one is told about this host.
+    /// Whether the messages about this host are muted.
     pub fn is_muted(&self, peer: PeerId, at: Timestamp) -> bool {
         self.hold_backs(peer, at).any(HoldBack::mutes)
     }

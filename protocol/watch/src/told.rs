@@ -39,7 +39,7 @@ impl Told {
         }
     }
 
-    /// Returns whether it is news.
+    /// Returns whether the diagnosis has changed.
     pub(crate) fn explain(&mut self, incident: u64, explanation: &Explanation) -> bool {
         let new = &explanation.diagnosis;
         let weight = (explanation.basis == Basis::Proof, !new.differences.is_empty());

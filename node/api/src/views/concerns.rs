@@ -36,7 +36,7 @@ fn with_detail(concern: Concern, label: &str, detail: &str) -> Concern {
 }
 
 impl StatusView {
-    /// Those that are about this agent, or about the messages of the mesh.
+    /// The concerns about this agent and about the messages of the mesh.
     pub fn own_concerns(&self) -> Vec<Concern> {
         let own = &self.own;
         let single = [

@@ -68,7 +68,7 @@ impl Agent {
         }
     }
 
-    /// Those of this host. The log may lack its latest pause, or the end of one.
+    /// The hold-backs of this host. The log may lack its latest pause, or the end of one.
     pub fn hold_backs(&self, now: Now) -> Vec<HoldBack> {
         let logged = self.context.ledger.hold_backs(self.context.info.id, self.log_now(now));
         let own = self.context.own_pauses(now).map(HoldBack::of_pause);

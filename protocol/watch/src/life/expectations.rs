@@ -17,7 +17,7 @@ pub struct Expectations {
     pub was_up: bool,
     /// The latest run of this job has failed. A boot makes systemd forget that.
     pub has_failed_job: bool,
-    /// It is a unit of a package, and serves no clients of its own over the network.
+    /// It comes from a package, and has no port except for sessions or containers.
     pub is_system: bool,
     /// The crashes after which its manager has restarted it.
     pub crashes: Recurrence,

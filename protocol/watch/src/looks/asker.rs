@@ -3,7 +3,7 @@
 use crate::ServiceId;
 use protocol_types::{id::Name, time::Now};
 
-/// Who looks at what, and when.
+/// The check, its service, and the time.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Asker<'a> {
     pub(crate) check: &'a Name,

@@ -24,7 +24,7 @@ pub(super) struct Host {
     pub(super) incident: Option<Timestamp>,
     /// The time that a request to a site takes.
     pub(super) latency: Duration,
-    /// Those of the latest input.
+    /// The outputs for the latest input.
     pub(super) outputs: Vec<Output>,
     stored: String,
 }
