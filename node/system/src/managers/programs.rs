@@ -35,6 +35,8 @@ use std::{
 use tokio::time::timeout;
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+/// Services often crash on an overloaded host. A step that gives up there wakes a person.
+const ANSWER_FOR_STEP_WITHIN: Duration = Duration::from_secs(30);
 
 /// An answer costs the manager milliseconds. It is kept while all its programs keep their processes.
 const KEPT_WHILE_WELL: Duration = Duration::from_secs(45);
@@ -283,7 +285,8 @@ impl Manager {
                 }
             }
         };
-        let answer = timeout(ANSWER_WITHIN, asked).await.unwrap_or(Err(ManagerError::Late));
+        let within = if is_for_step { ANSWER_FOR_STEP_WITHIN } else { ANSWER_WITHIN };
+        let answer = timeout(within, asked).await.unwrap_or(Err(ManagerError::Late));
         let answer = answer.and_then(|all| self.checked(&facts.places().proc, all));
         known.insert((Instant::now(), answer)).1.clone()
     }
