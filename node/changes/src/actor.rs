@@ -1,5 +1,6 @@
 //! The process behind a change: its author, and the services that it is part of.
 
+use node_disk::file_names::text_of;
 use node_net::accounts::User;
 use node_system::{facts::processes, managers::programs, services::members};
 use protocol_changes::{Author, Service, Services};
@@ -51,7 +52,7 @@ impl Actor {
         let folder = proc.join(format!("{pid}/cwd")).read_link().unwrap_or_default();
         let login =
             login.filter(|uid| *uid != u32::MAX && !is_of_user && !is_below_manager(proc, pid));
-        Some(Self { cgroup, uid, login, folder: folder.to_string_lossy().into_owned() })
+        Some(Self { cgroup, uid, login, folder: text_of(folder) })
     }
 
     pub(super) fn author(&self) -> Author {

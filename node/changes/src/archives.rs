@@ -6,7 +6,9 @@ use crate::{
     file_kinds::{SETTING_BYTES_MAX, has_other_secret, is_key_file, is_left_out},
     identity,
 };
+use node_disk::file_names::text_of;
 use node_system::{access::Writer, checksum::sha256};
+use protocol::types::text::of_raw_bytes;
 use std::{
     collections::BTreeMap,
     io::{self, BufReader, Read},
@@ -58,7 +60,7 @@ fn each_text(
             let mut bytes = Vec::new();
             entry.read_to_end(&mut bytes)?;
             if (is_key_file(&path) || !bytes.contains(&0))
-                && let Some(why) = objection(path, String::from_utf8_lossy(&bytes).into_owned())
+                && let Some(why) = objection(path, of_raw_bytes(&bytes))
             {
                 return Err(io::Error::other(why));
             }
@@ -75,10 +77,7 @@ fn each_entry(
         let mut archive = tar::Archive::new(BufReader::new(output));
         for entry in archive.entries()? {
             let mut entry = entry?;
-            read(
-                format!("/{}", entry.path()?.to_string_lossy().trim_start_matches("./")),
-                &mut entry,
-            )?;
+            read(format!("/{}", text_of(&*entry.path()?).trim_start_matches("./")), &mut entry)?;
         }
         // The command fails unless it can write its padding.
         io::copy(&mut archive.into_inner(), &mut io::sink()).map(drop)

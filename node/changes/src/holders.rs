@@ -1,6 +1,9 @@
 //! Finds who holds the space, a port or the memory.
 
-use node_disk::{blocking::run_blocking, file_names::text_of};
+use node_disk::{
+    blocking::run_blocking,
+    file_names::{path_of, text_of},
+};
 use node_system::{
     facts::{
         Facts,
@@ -134,11 +137,9 @@ pub(super) fn of_space(
     full: &Filesystem,
     likely: &[PathBuf],
 ) -> Option<String> {
-    let (space, mount) = (full.space?, Path::new(&full.mount));
-    let others = all
-        .iter()
-        .map(|it| PathBuf::from(&it.mount))
-        .filter(|it| it != mount && it.starts_with(mount));
+    let (space, mount) = (full.space?, &path_of(&full.mount));
+    let others =
+        all.iter().map(|it| path_of(&it.mount)).filter(|it| it != mount && it.starts_with(mount));
     let lacks_inodes = space.inodes_percent > space.used_percent;
     let mut search = Search::of(mount, &others.collect(), likely, !lacks_inodes);
     if lacks_inodes {
@@ -158,7 +159,7 @@ pub(super) fn of_space(
         {
             let is_written = entry.metadata().is_ok_and(|link| link.mode() & 0o200 != 0);
             let is_here = |path: &PathBuf| {
-                filesystem_of(all, &path.to_string_lossy()).is_some_and(|it| it.mount == full.mount)
+                filesystem_of(all, &text_of(path)).is_some_and(|it| it.mount == full.mount)
             };
             if let Some(path) = entry.path().read_link().ok().filter(|it| is_written && is_here(it))
                 && let Ok(file) = entry.path().metadata()

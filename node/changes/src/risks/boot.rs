@@ -5,14 +5,14 @@ use super::{
     running::Running,
 };
 use crate::{holders::filesystem_of, loads::before_now, scan::time_of};
-use node_disk::file_names::matching;
+use node_disk::file_names::{matching, path_of, read_with_names, text_of};
 use node_system::{
     HostResult, crontabs,
     facts::{Facts, filesystems::Filesystem, mounts},
     managers::systemd::UnitState,
     services::uptime,
 };
-use protocol::types::risk::Risk;
+use protocol::types::{risk::Risk, text::raw_bytes};
 use protocol_watch::{BootGap, MountLook, Starter};
 use std::{
     collections::BTreeSet,
@@ -36,9 +36,9 @@ struct Boot {
     has_containers: bool,
 }
 
-fn text_of(paths: impl Iterator<Item = PathBuf>) -> String {
-    let texts = paths.filter_map(|it| fs::read(it).ok());
-    let text = String::from_iter(texts.map(|it| String::from_utf8_lossy(&it).into_owned() + "\n"));
+fn without_comments(paths: impl Iterator<Item = PathBuf>) -> String {
+    let texts = paths.filter_map(|it| read_with_names(it).ok());
+    let text = String::from_iter(texts.map(|it| it + "\n"));
     String::from_iter(text.split_inclusive('\n').filter(|it| !it.trim_start().starts_with('#')))
 }
 
@@ -46,7 +46,7 @@ fn text_of(paths: impl Iterator<Item = PathBuf>) -> String {
 fn entries(fstab: &str) -> impl Iterator<Item = (&str, PathBuf, Vec<&str>)> {
     fstab.lines().filter_map(|line| {
         let mut words = line.split_whitespace();
-        let (source, point) = (words.next()?, mounts::unescaped(words.next()?.as_bytes()));
+        let (source, point) = (words.next()?, mounts::unescaped(&raw_bytes(words.next()?)));
         let options = Vec::from_iter(words.nth(1).unwrap_or_default().split(','));
         let is_mounted = !options.contains(&"noauto") || options.contains(&"x-systemd.automount");
         (is_mounted && point.is_absolute()).then_some((source, point, options))
@@ -84,7 +84,7 @@ impl Boot {
                 && unit.triggered_by.is_empty()
                 && !of_units.any(|it| Path::new(it).starts_with(name))
                 && !self.scripts.iter().any(|it| it.1.contains("mkdir") && it.1.contains(&path))
-                && !text_of(TMPFILES.into_iter().flat_map(matching)).contains(&path)
+                && !without_comments(TMPFILES.into_iter().flat_map(matching)).contains(&path)
         })?;
         Some(BootGap::RunFolder { name: name.to_owned() })
     }
@@ -103,15 +103,15 @@ impl Look<'_> {
                 let words = it.commands().flat_map(|it| &it.words).map(String::as_str);
                 (it.name.clone(), Vec::from_iter(words.chain([it.working_directory()])).join(" "))
             };
-            let cron = text_of(crontabs::read_by_cron());
+            let cron = without_comments(crontabs::read_by_cron());
             let at_boot =
                 String::from_iter(cron.split_inclusive('\n').filter(|it| it.contains("@reboot")));
-            let others = at_boot + &text_of([PathBuf::from("/etc/rc.local")].into_iter());
+            let others = at_boot + &without_comments([PathBuf::from("/etc/rc.local")].into_iter());
             let scripts = units.iter().filter(|it| it.starts_at_boot()).map(of_unit);
             let scripts = scripts.chain([(String::new(), others)]).collect();
             Arc::new(Boot {
                 ended,
-                fstab: text_of([PathBuf::from("/etc/fstab")].into_iter()),
+                fstab: without_comments([PathBuf::from("/etc/fstab")].into_iter()),
                 scripts,
                 units,
                 has_containers,
@@ -212,7 +212,7 @@ impl Look<'_> {
             let has_script =
                 boot.scripts.iter().any(|it| it.1.contains("mount") && it.1.contains(point));
             let look = MountLook {
-                is_in_fstab: has_script || entries(&boot.fstab).any(|it| it.1 == Path::new(point)),
+                is_in_fstab: has_script || entries(&boot.fstab).any(|it| it.1 == path_of(point)),
                 was_in_fstab: !has_own_file
                     && (unit.source_path == "/etc/fstab" || unit.inactive_exit < unit.active_enter),
                 is_late: unit.active_enter > boot.ended,
@@ -233,7 +233,7 @@ impl Look<'_> {
 pub(super) async fn missing_devices(facts: &Facts) -> HostResult<Vec<Risk>> {
     let mounted = facts.filesystems().await.as_ref().clone()?;
     let is_container = Path::new("/run/systemd/container").exists();
-    let fstab = blocking(|| text_of([PathBuf::from("/etc/fstab")].into_iter())).await?;
+    let fstab = blocking(|| without_comments([PathBuf::from("/etc/fstab")].into_iter())).await?;
     let gaps = blocking(move || absent(&fstab, &mounted, |it| is_container || it.exists())).await?;
     Ok(gaps.iter().map(|it| it.risk("/etc/fstab", &command_line)).collect())
 }
@@ -247,11 +247,11 @@ fn absent(fstab: &str, mounted: &[Filesystem], exists: impl Fn(&Path) -> bool) -
     };
     let is_absent = |(source, point, options): &(&str, PathBuf, Vec<&str>)| {
         !options.iter().any(|it| ["nofail", "_netdev", "x-systemd.automount"].contains(it))
-            && mounted.iter().all(|it| Path::new(&it.mount) != point)
-            && device(source).is_some_and(|it| !exists(Path::new(&it)))
+            && mounted.iter().all(|it| path_of(&it.mount) != *point)
+            && device(source).is_some_and(|it| !exists(&path_of(&it)))
     };
     let all = entries(fstab).filter(is_absent);
-    all.map(|it| BootGap::MissingDevice { point: it.1.display().to_string() }).collect()
+    all.map(|it| BootGap::MissingDevice { point: text_of(it.1) }).collect()
 }
 
 #[cfg(test)]
@@ -269,5 +269,18 @@ mod tests {
     #[test]
     fn mount_has_the_name_that_systemd_gives_it() {
         assert_eq!(mounts::unit_of_mount("/srv/my-shop/.data"), r"srv-my\x2dshop-.data.mount");
+    }
+
+    #[test]
+    fn mount_point_in_latin_1_is_found_in_both_tables() {
+        let folder = tempfile::tempdir().unwrap();
+        let (fstab, table) = (folder.path().join("fstab"), folder.path().join("self/mounts"));
+        fs::create_dir(folder.path().join("self")).unwrap();
+        fs::write(&fstab, b"/dev/a /caf\xe9 ext4 rw\n/dev/b /caf\xe8 ext4 rw\n").unwrap();
+        fs::write(table, b"/dev/a /caf\xe9 nfs rw 0 0\n").unwrap();
+        let mounted = node_system::facts::filesystems::read(folder.path()).unwrap();
+        let gaps = absent(&without_comments([fstab].into_iter()), &mounted, |_| false);
+        let [BootGap::MissingDevice { point }] = &gaps[..] else { panic!("{gaps:?}") };
+        assert_eq!(mounts::unit_of_mount(point), r"caf\xe8.mount");
     }
 }

@@ -5,6 +5,7 @@
 
 use super::{look::command_line, sandbox::PROC_AND_DEVICES};
 use crate::roots::has_only_safe_links;
+use node_disk::file_names::{path_of, text_of};
 use node_system::{
     access::NOBODY,
     facts::mounts,
@@ -63,7 +64,7 @@ pub(super) struct ContainerView {
 }
 
 fn line(words: &[&str], path: &Path) -> String {
-    format!("{} {}\n", words.join(" "), command_line(&[&path.to_string_lossy()]))
+    format!("{} {}\n", words.join(" "), command_line(&[&text_of(path)]))
 }
 
 fn is_plain(path: &Path) -> bool {
@@ -123,9 +124,9 @@ impl ContainerView {
         let mut script = BEGINNING.to_owned();
         for (inside, (outside, point)) in &self.mounts {
             if *point == Point::File {
-                let target = format!("/dev/shm/root{}", inside.display());
-                let source = command_line(&[&outside.to_string_lossy()]);
-                script += &line(&["mount -n --bind -o ro", &source], target.as_ref());
+                let target = format!("/dev/shm/root{}", text_of(inside));
+                let source = command_line(&[&text_of(outside)]);
+                script += &line(&["mount -n --bind -o ro", &source], &path_of(&target));
                 continue;
             }
             script += &line(&["enter"], outside);
@@ -162,8 +163,8 @@ impl ContainerView {
         let of_host = |word: &str| {
             let (inside, (outside, _)) =
                 self.mounts.iter().skip(1).rfind(|it| Path::new(word).starts_with(it.0))?;
-            let rest = word.get(inside.to_string_lossy().trim_end_matches('/').len()..)?;
-            Some(format!("{}{rest}", outside.display()))
+            let rest = word.get(text_of(inside).trim_end_matches('/').len()..)?;
+            Some(format!("{}{rest}", text_of(outside)))
         };
         let parts = output.split_inclusive(|c| !is_in_path(c)).map(|part| {
             let word = part.trim_end_matches(|c| !is_in_path(c));

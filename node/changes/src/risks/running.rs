@@ -1,6 +1,7 @@
 //! Finds the services that run now, and what their managers would miss at the next start.
 
 use super::look::{Look, Occasion, blocking};
+use node_disk::file_names::{path_of, text_of};
 use node_system::{
     HostResult,
     access::{self, Writer},
@@ -104,7 +105,7 @@ impl Look<'_> {
 
 pub(super) fn program_of(proc: &Path, pid: i32) -> Option<PathBuf> {
     let path = proc.join(format!("{pid}/exe")).read_link().ok()?;
-    Some(path.to_str()?.trim_end_matches(" (deleted)").into())
+    Some(path_of(text_of(path).trim_end_matches(" (deleted)")))
 }
 
 pub(super) fn arguments_of(proc: &Path, pid: i32) -> Vec<String> {

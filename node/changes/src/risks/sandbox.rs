@@ -7,6 +7,7 @@ use super::{
     container_view::ContainerView,
     look::{blocking, command_line},
 };
+use node_disk::file_names::text_of;
 use node_net::lookup;
 use node_system::{
     access::Writer,
@@ -14,7 +15,7 @@ use node_system::{
     facts::mounts,
     process::{self, ExitReason, RunOptions},
 };
-use protocol::document::command::Command;
+use protocol::{document::command::Command, types::text::raw_bytes};
 use protocol_changes::TestRun;
 use regex::Regex;
 use std::{collections::BTreeMap, path::Path, sync::LazyLock, time::Duration};
@@ -102,9 +103,7 @@ impl SandboxRun {
         let proc = proc.to_owned();
         let points = blocking(move || Ok(mounts::points_with_files(&proc)?));
         let points = match points.await.flatten() {
-            Ok(all) => Vec::from_iter(
-                all.iter().filter_map(|it| it.to_str()).map(str::to_owned).take(MOUNTS_MAX),
-            ),
+            Ok(all) => Vec::from_iter(all.iter().map(text_of).take(MOUNTS_MAX)),
             Err(why) => return TestRun::Impossible(why.to_string()),
         };
         let mut hosts = String::new();
@@ -166,7 +165,7 @@ impl SandboxRun {
         let mut variables = BTreeMap::new();
         let input = if let Some(view) = &self.container {
             words.extend([&view.script(), "sandbox", hosts].map(str::to_owned));
-            self.inside_container().into_bytes()
+            raw_bytes(&self.inside_container()).into_owned()
         } else {
             let script = [OUTSIDE, PROC_AND_DEVICES, ENTRY].concat();
             words.extend([&script, "sandbox", hosts, &self.inside()].map(str::to_owned));

@@ -4,6 +4,7 @@
 //! cause, and a path in a line is only quoted.
 
 use super::log_file::LogFile;
+use node_disk::file_names::text_of;
 use node_system::services::uptime;
 use parking_lot::Mutex;
 
@@ -50,7 +51,7 @@ impl SharedLog {
         let began = uptime();
         let Some(mut file) = self.file.try_lock().filter(|it| it.1 <= began) else { return Ok(()) };
         let mut bytes = 0;
-        let read = file.0.read(&path.to_string_lossy(), &mut |line| {
+        let read = file.0.read(&text_of(path), &mut |line| {
             bytes += line.len();
             let counts = line.len() <= LINE_BYTES_MAX
                 && BROKEN.is_match(line)

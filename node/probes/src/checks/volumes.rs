@@ -1,6 +1,7 @@
 //! Remembers the volumes of `/etc/fstab` that were mounted, so that one is missed if a boot leaves it out.
 
 use node_system::facts::{Facts, mounts};
+use protocol::types::text::of_raw_bytes;
 use protocol_watch::{
     ServiceId, ServiceKind,
     life::{Life, ServiceHistory},
@@ -9,7 +10,7 @@ use std::path::Path;
 
 /// A container has no such file.
 pub(super) async fn fstab() -> String {
-    String::from_utf8_lossy(&tokio::fs::read("/etc/fstab").await.unwrap_or_default()).into_owned()
+    of_raw_bytes(&tokio::fs::read("/etc/fstab").await.unwrap_or_default())
 }
 
 /// Adds the mount points that are missing. One that was never mounted may be a spare disk with `nofail`.

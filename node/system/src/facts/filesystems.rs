@@ -2,6 +2,7 @@
 
 use super::mounts::unescaped;
 use crate::{HostError, HostResult};
+use node_disk::file_names::text_of;
 use serde::Serialize;
 use std::{fs, io, path::Path};
 
@@ -39,8 +40,8 @@ pub fn read(proc: &Path) -> HostResult<Vec<Filesystem>> {
     let table = fs::read(&path).map_err(|error| HostError::of_file(&path, error))?;
     let mounted = |line: &[u8]| {
         let mut fields = line.split(|byte| *byte == b' ').map(unescaped);
-        let (device, point) = (fields.next()?.display().to_string(), fields.next()?);
-        let (mount, kind) = (point.display().to_string(), fields.next()?.display().to_string());
+        let (device, point) = (text_of(fields.next()?), fields.next()?);
+        let (mount, kind) = (text_of(&point), text_of(fields.next()?));
         let read_only = fields.next()?.to_string_lossy().split(',').any(|option| option == "ro");
         let local = !REMOTE.contains(&kind.as_str());
         let space = if local { space(&point).ok() } else { None };

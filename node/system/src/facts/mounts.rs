@@ -2,6 +2,7 @@
 
 use super::filesystems::{Space, measure};
 use crate::{HostResult, facts::places::why};
+use protocol::types::text::raw_bytes;
 use rustix::{
     fs::{AtFlags, CWD, StatxAttributes, StatxFlags, major, minor, statx},
     io::Errno,
@@ -212,7 +213,7 @@ pub fn is_permanent(fstab: &str, point: &Path) -> bool {
     fstab.lines().any(|line| match Vec::from_iter(line.split_whitespace())[..] {
         [source, target, _, options, ..] => {
             !source.starts_with('#')
-                && unescaped(target.as_bytes()) == point
+                && unescaped(&raw_bytes(target)) == meant(point)
                 && !options.split(',').any(|it| ["noauto", "x-systemd.automount"].contains(&it))
         }
         _ => false,
@@ -227,7 +228,8 @@ pub fn unit_of_mount(point: &str) -> String {
         _ if byte.is_ascii_alphanumeric() || b":_".contains(&byte) => char::from(byte).to_string(),
         _ => format!("\\x{byte:02x}"),
     };
-    String::from_iter(point.trim_matches('/').bytes().enumerate().map(byte)) + ".mount"
+    String::from_iter(raw_bytes(point.trim_matches('/')).iter().copied().enumerate().map(byte))
+        + ".mount"
 }
 
 /// A folder on the file system of a path or a device.

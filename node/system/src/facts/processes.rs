@@ -3,6 +3,7 @@
 //! `status` is searched here, because procfs refuses it if the name of the process is not UTF-8.
 
 use procfs_core::{FromBufRead, FromRead, ProcessCGroups, process::Stat};
+use protocol::types::text::of_raw_bytes;
 use serde::Serialize;
 use std::{collections::BTreeMap, fs, os::unix::fs::MetadataExt, path::Path};
 
@@ -94,7 +95,7 @@ impl Process {
     fn arguments(&self, proc: &Path) -> Vec<String> {
         // The process may have ended.
         let line = fs::read(proc.join(format!("{}/cmdline", self.pid))).unwrap_or_default();
-        String::from_utf8_lossy(&line).split('\0').map(str::to_owned).collect()
+        of_raw_bytes(&line).split('\0').map(str::to_owned).collect()
     }
 
     /// Whether the process is a zombie. It is none if only its first thread has ended.

@@ -31,6 +31,7 @@ use crate::{
         watchdog::{Watchdog, WatchdogConfig},
     },
 };
+use node_disk::file_names::path_of;
 use output_reader::{DRAIN, Reader};
 pub use output_reader::{SharedOutput, shared_output};
 use parking_lot::Mutex;
@@ -203,7 +204,7 @@ fn start(
     let old_variables = environment.old_variables(command);
     let mut wrapped = CommandWrap::with_new(program, |command| {
         command
-            .args(arguments)
+            .args(arguments.iter().map(|it| path_of(it)))
             .env_clear()
             .envs(inherited())
             .envs(environment.variables())
