@@ -18,6 +18,37 @@ pub struct DrillReport {
     pub surprises: Vec<Surprise>,
     /// What was not tried, as sentences.
     pub skipped: Vec<String>,
+    #[serde(default)]
+    pub warnings: Vec<Warning>,
+}
+
+/// A mistake in the documents with which a fault can still seem to end well.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Warning {
+    pub kind: WarningKind,
+    pub effect: String,
+    pub remedy: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum WarningKind {
+    Harm,
+    NeverActs,
+    /// A check or a maintenance hides a problem for too long.
+    Blind,
+    /// This may be meant.
+    Shadow,
+}
+
+impl Warning {
+    pub fn new(kind: WarningKind, effect: String, remedy: &str) -> Self {
+        Self { kind, effect, remedy: remedy.to_owned() }
+    }
+
+    pub fn is_mistake(&self) -> bool {
+        self.kind != WarningKind::Shadow
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -9,7 +9,7 @@ use super::{
 };
 use node_api::{Exit, Failure, Request, views::SCHEMA};
 use protocol::{
-    drill_report::{DrillReport, Surprise},
+    drill_report::{DrillReport, Surprise, Warning},
     text::counted,
     trigger::description::shortened,
     types::time::Timestamp,
@@ -18,7 +18,7 @@ use serde_json::json;
 use std::{collections::BTreeMap, io::Write, path::Path};
 use what_if::{
     catalog::Catalog,
-    drill::{Drill, Loss, Stop, Warning},
+    drill::{Drill, Loss, Stop},
     mesh::Mesh,
 };
 
@@ -73,13 +73,13 @@ pub(super) fn run(session: &Session, options: DrillOptions) -> Result<u8, Failur
         let mut report = drill.run(&live_mesh::progress("faults are tried")).map_err(failed)?;
         report.revision = live.map(|view| view.revision);
         let stops = drill.stops(&live_mesh::progress("stops are tried")).map_err(failed)?;
+        report.warnings = drill.warnings().map_err(failed)?;
         let mut answer = with_schema(&report);
-        let warnings = drill.warnings().map_err(failed)?;
-        if warnings.iter().any(Warning::is_mistake) {
+        if report.warnings.iter().any(Warning::is_mistake) {
             end = Exit::Degraded;
         }
-        (answer["stops"], answer["warnings"]) = (json!(stops), json!(warnings));
-        format::show(shown, &answer, || text(&report, &warnings) + &about_stops(&stops))?;
+        answer["stops"] = json!(stops);
+        format::show(shown, &answer, || text(&report) + &about_stops(&stops))?;
         if report.revision.is_some()
             && let Err(failure) = session.ask(Request::KeepDrill { report: report.clone() })
         {
@@ -184,7 +184,8 @@ fn warning(one: &Warning) -> String {
     format!("\n{}{remedy}", table::wrapped(&one.effect, "", "  "))
 }
 
-fn text(report: &DrillReport, warnings: &[Warning]) -> String {
+fn text(report: &DrillReport) -> String {
+    let warnings = &report.warnings;
     let count = (!warnings.is_empty()).then(|| format!(", {}", counted(warnings.len(), "warning")));
     let skipped: String =
         report.skipped.iter().map(|line| table::wrapped(line, "  ", "    ")).collect();
@@ -256,7 +257,7 @@ mod tests {
         assert!(
             report.surprises.is_empty() && report.repaired > 20 && report.notified > 20,
             "{}",
-            text(&report, &[])
+            text(&report)
         );
     }
 }

@@ -28,7 +28,7 @@ use fault::{Fault, Part, Place, Stage};
 use judge::Ending;
 use protocol::{
     document::{Document, Mode, Runbook},
-    drill_report::{DrillReport, Surprise, SurpriseKind},
+    drill_report::{DrillReport, Surprise, SurpriseKind, Warning},
     text::counted,
     types::{
         id::Name,
@@ -43,7 +43,6 @@ use std::{
 };
 
 pub use stops::Stop;
-pub use warnings::Warning;
 
 /// The stops of further checks are not played.
 const STOPS_MAX: usize = 100;

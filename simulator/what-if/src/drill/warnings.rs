@@ -10,13 +10,13 @@ use super::{
 };
 use protocol::{
     document::{By, Check, Document, Mode, Runbook, Selector},
+    drill_report::{Warning, WarningKind},
     ledger::past::runs,
     types::{
         id::Labels,
         time::{Timestamp, format_span},
     },
 };
-use serde::Serialize;
 use std::time::Duration;
 
 /// Reboots that begin within this time overlap.
@@ -26,34 +26,6 @@ const HALF_HOUR: Duration = Duration::from_secs(1_800);
 
 /// With one of these, a command can reach another host.
 const REMOTE: [&str; 4] = ["HEARTEN_", "ssh", " -H", "--host"];
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Warning {
-    pub kind: WarningKind,
-    pub effect: String,
-    pub remedy: String,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum WarningKind {
-    Harm,
-    NeverActs,
-    /// A check or a maintenance hides a problem for too long.
-    Blind,
-    /// This may be meant.
-    Shadow,
-}
-
-impl Warning {
-    fn new(kind: WarningKind, effect: String, remedy: &str) -> Self {
-        Self { kind, effect, remedy: remedy.to_owned() }
-    }
-
-    pub fn is_mistake(&self) -> bool {
-        self.kind != WarningKind::Shadow
-    }
-}
 
 pub(super) fn of(drill: &Drill<'_>, stage: &Stage<'_>) -> Result<Vec<Warning>, String> {
     let mut all = Vec::from_iter(drill.catalog.checks().filter_map(|it| of_check(drill, it)));

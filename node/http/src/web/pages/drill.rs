@@ -29,16 +29,26 @@ fn result(view: &View<'_>, report: &DrillReport) -> Markup {
         ("Notify a person", report.notified),
         ("End in a surprise", report.surprising),
     ];
+    let counts = [(report.surprises.len(), "surprise"), (report.warnings.len(), "warning")];
+    let counts = counts.into_iter().filter(|it| it.0 > 0).map(|(count, what)| counted(count, what));
+    let found = Vec::from_iter(counts).join(" and ");
     html! {
         div.two {
             header {
-                h1 { @if report.surprises.is_empty() { "The drill found no surprise" } @else { "The drill found " (counted(report.surprises.len(), "surprise")) } }
+                h1 { "The drill found " (if found.is_empty() { "no surprise" } else { &found }) }
                 p.lead {
                     (counted(report.faults, "fault")) " on " (counted(report.hosts, "host")) ", " (view.age(report.at)) " ago. "
                     @if report.revision != Some(revision) { "The documents have changed since: run " code { "hearten drill" } " again." }
                 }
             }
-            section { @for surprise in &report.surprises { (one(surprise)) } }
+            section {
+                @for surprise in &report.surprises { (one(surprise)) }
+                @for it in &report.warnings {
+                    h2 { (if it.is_mistake() { Mark::NeedsAction } else { Mark::Unreported }) " Warning" }
+                    p { (sentence(&it.effect)) "." }
+                    (remedy(&it.remedy))
+                }
+            }
             aside {
                 h2 { "How the faults end" }
                 table { tbody { @for (title, count) in rows { tr {
@@ -50,11 +60,15 @@ fn result(view: &View<'_>, report: &DrillReport) -> Markup {
     }
 }
 
+fn remedy(text: &str) -> Markup {
+    html! { p { b { "Remedy: " } @if text.starts_with("hearten ") { code { (text) } } @else { (sentence(text)) "." } } }
+}
+
 fn one(surprise: &Surprise) -> Markup {
     html! {
         h2 { (Mark::NeedsAction) " " (surprise.fault) }
         p { (sentence(&surprise.effect)) "." }
-        p { b { "Remedy: " } @if surprise.remedy.starts_with("hearten ") { code { (surprise.remedy) } } @else { (sentence(&surprise.remedy)) "." } }
+        (remedy(&surprise.remedy))
         @if !surprise.other_checks.is_empty() { p.soft { "Also for " (surprise.other_checks.join(", ")) "." } }
         details { summary { "A test that reproduces it" } pre { (surprise.test) } }
     }

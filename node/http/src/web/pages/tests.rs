@@ -92,6 +92,21 @@ fn host_page_folds_details_but_no_problems() {
 }
 
 #[test]
+fn drill_page_has_the_warnings_of_the_command() {
+    use protocol::drill_report::{DrillReport, Warning, WarningKind};
+    let warning = Warning::new(WarningKind::Harm, "it reboots all hosts".to_owned(), "add a limit");
+    let report = DrillReport { warnings: vec![warning], ..DrillReport::default() };
+    let (sample, from_hosts) =
+        (Sample::quiet(), FromHosts { drill: Some(Ok(report)), ..FromHosts::default() });
+    let page = super::html_with(&sample.agent, sample.now(), "/drill", &from_hosts).unwrap();
+    let page = String::from_utf8(page).unwrap();
+    assert!(
+        page.contains("The drill found 1 warning") && page.contains("reboots all hosts"),
+        "{page}"
+    );
+}
+
+#[test]
 fn results_of_a_silent_host_are_not_green() {
     let (mut sample, green) = (Sample::quiet(), "well\"></i><a href=\"/checks/web-alive");
     sample.report(2, Verdict::Pass, 20);
