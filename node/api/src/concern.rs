@@ -1,4 +1,4 @@
-//! Something about the mesh or an agent that needs a look. `hearten status`, `hearten doctor` and the pages show the same ones.
+//! Something about the mesh, an agent or a service that needs a look. `hearten status`, `hearten doctor` and the pages show the same ones.
 
 use serde::{Deserialize, Serialize};
 use std::{fmt::Display, path::Path};
@@ -15,6 +15,7 @@ pub enum Area {
     Clocks,
     Versions,
     Notifiers,
+    Services,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,6 +24,8 @@ pub enum Level {
     Ok,
     Skipped,
     Warning,
+    /// It does no harm yet.
+    Risk,
     Problem,
 }
 
@@ -35,7 +38,7 @@ pub struct Concern {
     pub detail: String,
     /// A shell command that solves the problem, or shows its cause.
     pub command: String,
-    /// Its place in the headline of `hearten status`.
+    /// Its words in `hearten status`.
     #[serde(skip)]
     pub headline: String,
 }
@@ -68,6 +71,10 @@ impl Area {
 }
 
 impl Concern {
+    pub fn in_status(self, headline: impl Display) -> Self {
+        Self { headline: headline.to_string(), ..self }
+    }
+
     pub fn because(self, detail: impl Display) -> Self {
         Self { detail: detail.to_string(), ..self }
     }

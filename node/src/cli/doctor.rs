@@ -2,7 +2,7 @@
 
 use super::{
     arguments::DoctorOptions,
-    format::{self, age, table},
+    format::{self, age, concerns::describe},
     risks,
     session::Session,
 };
@@ -16,9 +16,6 @@ use node_disk::durable_file::{PRIVATE, write_durably};
 use node_setup::{SetupError, config::Config, data_dir};
 use serde_json::json;
 use std::collections::BTreeSet;
-
-/// The width of the level and the area.
-const MARGIN: usize = 23;
 
 /// The exit code is 7 if there is a problem. Warnings and risks don't change it.
 pub(super) fn run(session: &Session, options: &DoctorOptions) -> Result<u8, Failure> {
@@ -104,17 +101,4 @@ fn examine(session: &Session) -> Result<Vec<Concern>, Failure> {
         }
     }
     Ok(findings)
-}
-
-fn describe(Concern { level, area, summary, detail, command, .. }: &Concern) -> String {
-    let (level, area) = (table::text(level), table::text(area));
-    let level = if command.is_empty() { level } else { level.to_uppercase() };
-    let margin = " ".repeat(MARGIN);
-    let mut text =
-        table::wrapped(summary, &format!("{:MARGIN$}", format!("{level:9}{area}")), &margin);
-    if !detail.is_empty() {
-        text += &table::wrapped(detail, &margin, &margin);
-    }
-    // It stays on one line, so that it can be copied.
-    text + &table::indented(command, &format!("{margin}try: "))
 }

@@ -4,6 +4,7 @@ use super::{
     arguments::common::Shown,
     format::{
         self,
+        concerns::describe,
         summary::{ROWS_MAX, rest},
         table,
     },
@@ -15,7 +16,7 @@ use node_api::{
     views::{
         envelope::{SCHEMA, read},
         full_status::FullStatus,
-        risks::{RiskRow, RisksView},
+        risks::RisksView,
     },
 };
 use serde_json::json;
@@ -55,14 +56,14 @@ pub(super) fn before_reboot(session: &Session, shown: Shown) -> Result<u8, Failu
 
 pub(super) fn text(RisksView { risks, unchecked }: &RisksView) -> String {
     let margin = " ".repeat(11);
-    let risk = |it: &RiskRow| {
-        let head = format!("{} ({})", it.headline(), it.id);
-        table::wrapped(&table::one_line(&head), "RISK       ", &margin)
-            + &table::wrapped(&table::one_line(&it.cause), &margin, &margin)
-            + &table::indented(&it.command, &format!("{margin}try: "))
-    };
     let unchecked =
         unchecked.iter().map(|it| table::wrapped(&table::one_line(it), "unchecked  ", &margin));
     let rest = rest(risks.len(), "risk", "`hearten doctor --json` lists all");
-    risks.iter().take(ROWS_MAX).map(risk).chain([rest]).chain(unchecked).collect()
+    risks
+        .iter()
+        .take(ROWS_MAX)
+        .map(|it| describe(&it.concern()))
+        .chain([rest])
+        .chain(unchecked)
+        .collect()
 }

@@ -11,6 +11,7 @@ use super::{
     services::ServiceRow,
     standing_approvals::StandingApprovalRow,
 };
+use crate::concern::{Area, Concern};
 use protocol::{
     agent::Agent,
     types::{
@@ -142,6 +143,13 @@ fn troubled_jobs(agent: &Agent) -> Vec<(String, String)> {
     states.take(SERVICES_NAMED_MAX).collect()
 }
 
+/// Names the first one, and the command that lists all.
+fn first_of<T>(all: &[T], text: impl Fn(&T) -> String, command: &str) -> Option<String> {
+    let (first, rest) = all.split_first()?;
+    let rest = if rest.is_empty() { String::new() } else { format!(", and {} more", rest.len()) };
+    Some(format!("{}{rest}; see `hearten {command}`", text(first)))
+}
+
 impl FullStatus {
     pub fn of(agent: &Agent, now: Now) -> Self {
         let at = agent.log_now(now);
@@ -179,8 +187,47 @@ impl FullStatus {
     }
 
     pub fn outdated_incidents_note(&self) -> Option<String> {
-        let warning = old_recipes::incident_warning(&self.outdated_incidents)?;
-        Some(format!("DANGER: {warning}; end them with `{}`", old_recipes::INCIDENT_REMEDY))
+        self.dangerous_incidents().map(|it| it.headline)
+    }
+
+    fn dangerous_incidents(&self) -> Option<Concern> {
+        let (warning, remedy) = (
+            old_recipes::incident_warning(&self.outdated_incidents)?,
+            old_recipes::INCIDENT_REMEDY,
+        );
+        let note = format!("DANGER: {warning}; end them with `{remedy}`");
+        Some(Area::Versions.problem(warning, remedy).in_status(note))
+    }
+
+    /// The concerns about versions and documents. `hearten doctor` shows them too.
+    pub fn setup_concerns(&self) -> Vec<Concern> {
+        let remedy = old_recipes::REMEDY;
+        let old_hosts = self.old_hosts.as_ref();
+        let outdated = old_recipes::warning(&self.outdated_runbooks).map(|it| {
+            let note = format!("DANGER: {it}\nupgrade all hosts, and run `{remedy}`");
+            Area::Versions.problem(it, remedy).in_status(note)
+        });
+        let lacking = self.lacks_recipes.then(|| {
+            let summary = "programs, processes and visitors are not watched";
+            Area::Services.warning(summary, remedy).in_status(format!("{summary}: run `{remedy}`"))
+        });
+        let held = self.holds_starts.then(|| {
+            Area::Services
+                .warning(HELD_STARTS, "hearten document show limits")
+                .in_status(HELD_STARTS)
+        });
+        let counts = [(self.unmatched_alerts, "alert"), (self.unwatched_jobs, "job")];
+        let counts = counts.into_iter().filter(|(count, _)| *count > 0).map(|(count, what)| {
+            let summary = format!("no check handles {}", protocol::text::counted(count, what));
+            let command = format!("hearten {what} list");
+            Area::Services
+                .warning(&summary, &command)
+                .in_status(format!("{summary}: see `{command}`"))
+        });
+        let old_hosts =
+            old_hosts.map(|it| Area::Versions.problem(it, "hearten help upgrades").in_status(it));
+        let single = [old_hosts, outdated, self.dangerous_incidents(), lacking, held];
+        single.into_iter().flatten().chain(counts).collect()
     }
 
     /// One line for each thing that is not repaired, or not safely.
@@ -197,21 +244,10 @@ impl FullStatus {
         let paused = self.pauses.iter().map(|PauseRow { host, until, reason, .. }| {
             format!("{host} is paused until {until}: {reason}")
         });
-        let counts = [(self.unmatched_alerts, "alert"), (self.unwatched_jobs, "job")];
-        let counts = counts.into_iter().filter(|(count, _)| *count > 0).map(|(count, what)| {
-            let counted = protocol::text::counted(count, what);
-            format!("no check handles {counted}: see `hearten {what} list`")
-        });
+        let concerns = self.setup_concerns();
         let partial = self
             .partial
             .then(|| "no voter answers, so most hosts and incidents are missing here".to_owned());
-        let outdated =
-            old_recipes::warning(&self.outdated_runbooks).into_iter().flat_map(|warning| {
-                [
-                    format!("DANGER: {warning}"),
-                    format!("upgrade all hosts, and run `{}`", old_recipes::REMEDY),
-                ]
-            });
         let jobs = self.troubled_jobs.iter();
         let jobs =
             jobs.map(|(name, state)| format!("job \"{name}\": {state}; see `hearten job list`"));
@@ -228,38 +264,18 @@ impl FullStatus {
         partial
             .into_iter()
             .chain(down.map(|one| format!("{}: {}", one.name, one.summary())))
-            .chain(self.old_hosts.clone())
             .chain(jobs)
-            .chain(outdated)
-            .chain(self.outdated_incidents_note())
-            .chain(self.lacks_recipes.then(|| {
-                format!(
-                    "programs, processes and visitors are not watched: run `{}`",
-                    old_recipes::REMEDY
-                )
-            }))
+            .chain(concerns.iter().flat_map(|it| it.headline.lines()).map(str::to_owned))
             .chain(self.single_points.iter().cloned())
-            .chain(self.holds_starts.then(|| HELD_STARTS.to_owned()))
-            .chain(self.risks.split_first().map(|(first, rest)| {
-                let rest = if rest.is_empty() {
-                    String::new()
-                } else {
-                    format!(", and {} more", rest.len())
-                };
-                format!("risk: {}{rest}; see `hearten doctor`", first.headline())
-            }))
+            .chain(first_of(&self.risks, |it| it.concern().headline, "doctor"))
             .chain(paused)
             .chain(self.holds.iter().take(SERVICES_NAMED_MAX).map(HoldRow::sentence))
-            .chain(counts)
             .chain(ignored)
-            .chain(self.unwatched.split_first().map(|(UnwatchedRow { host, what, .. }, rest)| {
-                let rest = if rest.is_empty() {
-                    String::new()
-                } else {
-                    format!(", and {} more", rest.len())
-                };
-                format!("not watched on {host}: {what}{rest}; see `hearten discover`")
-            }))
+            .chain(first_of(
+                &self.unwatched,
+                |it| format!("not watched on {}: {}", it.host, it.what),
+                "discover",
+            ))
             .chain(self.missing_secrets.iter().map(ToString::to_string))
             .collect()
     }

@@ -1,5 +1,6 @@
 //! The faults that do no harm yet.
 
+use crate::concern::{Area, Concern, Level};
 use protocol::{
     agent::{
         Agent,
@@ -57,6 +58,12 @@ impl RiskRow {
     pub fn all(agent: &Agent) -> Vec<Self> {
         let all = known_risks(agent.context()).into_iter().take(ROWS_MAX);
         all.map(|HostRisk { host, risk, .. }| Self::of(&host, &risk)).collect()
+    }
+
+    pub fn concern(&self) -> Concern {
+        let summary = format!("{} ({})", self.headline(), self.id);
+        let concern = Area::Services.warning(summary, &self.command).because(&self.cause);
+        Concern { level: Level::Risk, ..concern }.in_status(format!("risk: {}", self.headline()))
     }
 
     pub fn headline(&self) -> String {

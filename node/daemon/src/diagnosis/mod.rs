@@ -7,7 +7,7 @@ use futures::StreamExt;
 use node_api::{
     concern::{Area, Concern, word},
     peer_messages::{PeerRequest, PeerResponse},
-    views::{PeerRow, PeerState, StatusView, old_recipes, small_mesh},
+    views::{PeerRow, PeerState, StatusView, full_status::FullStatus, old_recipes, small_mesh},
 };
 use node_disk::blocking::run_blocking;
 use node_net::StreamKind;
@@ -79,8 +79,9 @@ fn old_variable(OldVariableUse { key, variable, .. }: OldVariableUse) -> Concern
 pub(crate) async fn diagnose(daemon: &Daemon) -> Vec<Concern> {
     let (mut findings, notifiers) = tokio::join!(hosts(daemon), notifiers::diagnose(daemon));
     findings.extend(notifiers);
-    let old_hosts = daemon.agent().ledger().old_hosts_warning();
-    findings.extend(old_hosts.map(|it| Area::Versions.problem(it, "hearten help upgrades")));
+    let now = daemon.now();
+    let full = FullStatus::of(&daemon.agent(), now);
+    findings.extend(full.setup_concerns());
     findings.push(if daemon.agent().context().has_quorum() {
         let lacks = small_mesh_note(daemon).map(|note| format!("; {note}"));
         Area::Agent.ok(format!("it runs, and the mesh has a quorum{}", lacks.unwrap_or_default()))
@@ -99,12 +100,6 @@ pub(crate) async fn diagnose(daemon: &Daemon) -> Vec<Concern> {
     }));
     findings.extend(silent_places(daemon.agent().ledger()));
     findings.extend(crate::cluster::path_survey::finding(daemon));
-    let outdated = old_recipes::warning(&old_recipes::runbooks(&daemon.agent()));
-    findings.extend(outdated.map(|warning| Area::Versions.problem(warning, old_recipes::REMEDY)));
-    let pending = old_recipes::incident_warning(&old_recipes::incidents(&daemon.agent()));
-    findings.extend(
-        pending.map(|warning| Area::Versions.problem(warning, old_recipes::INCIDENT_REMEDY)),
-    );
     findings.extend(recipe_versions(daemon).await);
     let old_variables = OldVariableUse::in_ledger(daemon.agent().ledger());
     findings.extend(old_variables.into_iter().map(old_variable));

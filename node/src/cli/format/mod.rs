@@ -1,6 +1,7 @@
 //! The only module that prints: data to standard output, messages to standard error.
 
 pub(crate) mod age;
+pub(super) mod concerns;
 pub(crate) mod markdown;
 pub(super) mod summary;
 pub(crate) mod table;
