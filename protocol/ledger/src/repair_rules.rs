@@ -7,13 +7,14 @@
 use crate::{
     Ledger,
     blast_radius::within_bounds,
+    hold_back::HoldBack,
     incident::{Attempt, Incident},
     locks, rollout,
     service_hours::in_service_hours,
     shared_check::spec_of_others,
     step_facts,
 };
-use protocol_documents::{Effect, Mode, Repeat};
+use protocol_documents::{Effect, Repeat};
 use protocol_formats::documents::marked_repeat;
 use protocol_records::Trigger;
 use protocol_types::{
@@ -57,11 +58,11 @@ impl Rule {
 
 /// Every rule, in evaluation order.
 pub const RULES: [Rule; 20] = [
-    Rule::always("freeze", |ledger, _, _| ledger.check_not_frozen()),
+    Rule::always("freeze", |ledger, it, at| HoldBack::Freeze.permits(ledger, it, at)),
     Rule::always("storm brake", storm_brake_off),
-    Rule::to_begin("shadow", shadowed),
-    Rule::always("maintenance", under_maintenance),
-    Rule::to_begin("pause", crate::pauses::rules::not_paused),
+    Rule::to_begin("shadow", |ledger, it, at| HoldBack::Shadow.permits(ledger, it, at)),
+    Rule::always("maintenance", Ledger::check_not_muted),
+    Rule::to_begin("pause", |ledger, it, at| HoldBack::Pause.permits(ledger, it, at)),
     Rule::to_begin("service hours", in_service_hours),
     Rule::always("settling", settled),
     Rule::always("attempt under way", no_attempt_running),
@@ -106,19 +107,14 @@ pub fn may_notify(ledger: &Ledger, incident: &Incident, at: Timestamp) -> Result
         return Ok(());
     }
     let Some(check) = spec_of_others(ledger, incident) else {
-        return under_maintenance(ledger, incident, at);
+        return ledger.check_not_muted(incident, at);
     };
     let hosts = ledger.roster().hosts().filter(|(_, host)| check.selector.fits(&host.labels));
     let windows = hosts.map(|(peer, host)| ledger.maintenance((peer, &host.labels), at));
     // `None` if a host is not under maintenance.
     let windows: Option<Vec<Refusal>> = windows.collect();
-    match windows
-        .and_then(|windows| windows.into_iter().next())
-        .or_else(|| ledger.silenced(incident, at))
-    {
-        Some(refusal) => Err(refusal),
-        None => Ok(()),
-    }
+    windows.into_iter().flatten().next().map_or(Ok(()), Err)?;
+    HoldBack::Silence.permits(ledger, incident, at)
 }
 
 /// Neighbors do not act on silent peers while too many peers are silent at once.
@@ -177,27 +173,6 @@ fn needed(_ledger: &Ledger, incident: &Incident, at: Timestamp) -> Result<(), Re
     }
 }
 
-fn under_maintenance(ledger: &Ledger, incident: &Incident, at: Timestamp) -> Result<(), Refusal> {
-    let targets =
-        [Some(incident.peer), incident.next_step().and_then(|step| step.level.as_ref()?.target)];
-    for member in
-        targets.into_iter().flatten().filter_map(|peer| ledger.roster().current_or_former(peer))
-    {
-        if let Some(refusal) = ledger.maintenance((member.info().id, &member.labels), at) {
-            return Err(refusal);
-        }
-    }
-    ledger.silenced(incident, at).map_or(Ok(()), Err)
-}
-
-fn shadowed(_ledger: &Ledger, incident: &Incident, _at: Timestamp) -> Result<(), Refusal> {
-    let shadow = incident.plan.as_ref().is_some_and(|plan| plan.mode == Mode::Shadow);
-    match incident.next_step() {
-        Some(step) if shadow => Err(Refusal::Shadow { step: step.name.clone() }),
-        Some(_) | None => Ok(()),
-    }
-}
-
 /// Nothing acts on a target while an earlier step settles, even if that step belonged to another
 /// incident.
 fn settled(ledger: &Ledger, incident: &Incident, at: Timestamp) -> Result<(), Refusal> {
@@ -244,8 +219,9 @@ fn in_turn(ledger: &Ledger, incident: &Incident, at: Timestamp) -> Result<(), Re
     }
     let goes_first = |other: &&Incident| {
         let waits = other.state != IncidentState::HandedOver
-            && under_maintenance(ledger, other, at).is_ok()
-            && other.plan.as_ref().is_some_and(|plan| plan.mode != Mode::Shadow);
+            && ledger.check_not_muted(other, at).is_ok()
+            && other.plan.is_some()
+            && !other.is_shadowed();
         other.ladder().is_some_and(|(its, highest)| {
             its == ladder
                 && (other.is_under_repair()

@@ -10,7 +10,7 @@ use super::{
 use crate::{
     document::spec::guard::Guard,
     ledger::{
-        hold_back::HoldBack,
+        hold_back::HostHold,
         incident::NotificationKind,
         package_holds::{HOLD_LASTS, PackageHold, rules::review_of},
     },
@@ -61,8 +61,8 @@ impl Agent {
         let ended = self.context.ended_pauses(me, at).filter(|(_, end)| at.since(*end) <= within);
         self.hold_backs(now)
             .into_iter()
-            .chain(ended.map(HoldBack::of_pause))
-            .any(HoldBack::is_by_person)
+            .chain(ended.map(HostHold::of_pause))
+            .any(|it| it.is_by_person)
     }
 
     /// The other hosts, in the order in which they are asked whether they reach this one.

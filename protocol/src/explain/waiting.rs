@@ -8,6 +8,7 @@ use crate::{
     document::By,
     ledger::{
         Ledger,
+        hold_back::HoldBack,
         incident::{Attempt, Fact, Incident, Notice, TimelineEntry},
         repair_rules,
     },
@@ -177,7 +178,7 @@ pub(super) fn rule(
     leader: PeerId,
     at: Timestamp,
 ) -> Option<Refusal> {
-    if let Some(refusal) = ledger.silenced(incident, at) {
+    if let Err(refusal) = HoldBack::Silence.permits(ledger, incident, at) {
         return Some(refusal);
     }
     if let Err(refusal) = ledger.check_old_hosts(incident)

@@ -63,7 +63,9 @@ fn allowing() -> Mesh {
 }
 
 fn is_silenced(mesh: &Mesh, incident: IncidentId) -> bool {
-    mesh.ledger.silenced(mesh.incident(incident), at(mesh.now)).is_some()
+    protocol::ledger::hold_back::HoldBack::Silence
+        .permits(&mesh.ledger, mesh.incident(incident), at(mesh.now))
+        .is_err()
 }
 
 #[test]

@@ -23,7 +23,7 @@ const MATCHING_BUDGET: usize = 16 << 10;
 
 impl Ledger {
     /// The maintenance window of a silence that covers this incident.
-    pub fn silenced(&self, incident: &Incident, at: Timestamp) -> Option<Refusal> {
+    pub(crate) fn silenced(&self, incident: &Incident, at: Timestamp) -> Option<Refusal> {
         // A step that has run is still verified or undone.
         active_silences(self, at).next().filter(|_| incident.next_part == Part::Act)?;
         let labels = labels_for_silences(self, incident)?;

@@ -5,12 +5,13 @@ use crate::{
     Ledger,
     apply::hold_notifications,
     documents::DocumentStore,
+    hold_back::HoldBack,
     incident::{Fact, Incident, Notice, NotificationKind},
     outcome::{Context, Effect, Outcome},
 };
 use protocol_documents::{Channel, Notifier, Runbook, Severity, Step};
-use protocol_types::feature::Feature;
 use protocol_types::{
+    feature::Feature,
     id::{IncidentId, Labels, Name},
     refusal::Refusal,
     time::Timestamp,
@@ -81,7 +82,7 @@ impl Ledger {
         }
         let of_hold = hold_notifications::recipients_of_hold(self, incident, now);
         to_come.extend(of_hold.into_iter().map(|name| (name, now)));
-        if !to_come.is_empty() && self.silenced(incident, now).is_some() {
+        if !to_come.is_empty() && HoldBack::Silence.permits(self, incident, now).is_err() {
             to_come.clear();
         }
         to_come

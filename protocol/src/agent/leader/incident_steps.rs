@@ -13,10 +13,11 @@ use crate::{
         leader::{Leader, replacing, side_effects, worker_choice},
         standing_approvals::repair_claim,
     },
-    document::{Mode, repair::is_for_backend},
+    document::repair::is_for_backend,
     ledger::{
         agentless_hosts::HANDING_OVER,
         apply::claims::assignable_with,
+        hold_back::HoldBack,
         incident::{ATTEMPT_MARGIN, Incident},
         repair_rules,
     },
@@ -177,7 +178,7 @@ impl Leader {
             return held(refusal);
         }
         // A silence also holds back the steps that notify people.
-        if let Some(refusal) = context.ledger.silenced(incident, at) {
+        if let Err(refusal) = HoldBack::Silence.permits(&context.ledger, incident, at) {
             return held(refusal);
         }
         // A machine that was built again must not be built a second time without a person.
@@ -215,9 +216,8 @@ impl Leader {
             Some(Err(refusal)) => return held(refusal),
             None => {}
         }
-        let shadow = incident.plan.as_ref().is_some_and(|plan| plan.mode == Mode::Shadow);
-        if shadow {
-            return held(Refusal::Shadow { step: step.name.clone() });
+        if let Err(refusal) = HoldBack::Shadow.permits(&context.ledger, incident, at) {
+            return held(refusal);
         }
         if step.tells().is_some() {
             return Some(Record::Called { incident: id, step: incident.next_step_index });

@@ -5,7 +5,11 @@ pub(crate) mod state;
 
 use super::{Agent, Output, PendingFact, context::AgentContext};
 use crate::{
-    ledger::{hold_back::HoldBack, incident::Incident, pauses::rules::paused_at},
+    ledger::{
+        hold_back::{HoldBack, HostHold},
+        incident::Incident,
+        pauses::rules::paused_at,
+    },
     record::{
         Record,
         pause::{Pause, PauseSource},
@@ -69,10 +73,10 @@ impl Agent {
     }
 
     /// The hold-backs of this host. The log may lack its latest pause, or the end of one.
-    pub fn hold_backs(&self, now: Now) -> Vec<HoldBack> {
+    pub fn hold_backs(&self, now: Now) -> Vec<HostHold> {
         let logged = self.context.ledger.hold_backs(self.context.info.id, self.log_now(now));
-        let own = self.context.own_pauses(now).map(HoldBack::of_pause);
-        logged.filter(|it| !matches!(it, HoldBack::Pause { .. })).chain(own).collect()
+        let own = self.context.own_pauses(now).map(HostHold::of_pause);
+        logged.filter(|it| it.by != HoldBack::Pause).chain(own).collect()
     }
 
     /// Sends changes to the log, and runs the checks when a pause ends. Their results may be from
