@@ -13,7 +13,7 @@ use crate::{
 use node_actions::evidence::archive::BundleKind;
 use node_changes::{Diagnosis, description::ServiceDescription};
 use node_net::{Contacts, JoinBinding};
-use node_probes::{checks::tools::SocketState, survey::Survey};
+use node_probes::{checks::SocketState, survey::Survey};
 use protocol::{
     agent::{
         Assignment,

@@ -3,7 +3,8 @@
 use crate::{ReasonToAsk, RestartFindings};
 use protocol_changes::{Basis, Diagnosis, Undo};
 use protocol_types::{
-    report::{Server, SharedCause},
+    healing::{RepairClaim, RepairKind},
+    report::{CheckDetails, Server, SharedCause},
     service_status::ServiceStatus,
     shared_change::{EditId, Packages},
     time::Timestamp,
@@ -51,6 +52,27 @@ pub struct Explanation {
 }
 
 impl Explanation {
+    /// Whether it offers the undo that an approval names: by its digest, or by the ID that all hosts share.
+    pub fn offers(&self, approved: &str) -> bool {
+        let is_shared = EditId::parse(approved).is_some_and(|it| self.edit == Some(it));
+        !self.undo.is_empty() && (self.diagnosis.change == approved || is_shared)
+    }
+
+    /// What a standing approval must cover for this undo. Only a plain edit of settings has a claim.
+    pub fn undo_claim(&self, reported: CheckDetails) -> Option<RepairClaim> {
+        let service = match &self.shared_cause {
+            Some(SharedCause::Service(owner)) => owner.clone(),
+            Some(SharedCause::Disk(_)) | None => reported.service,
+        };
+        let (edit, prevents_start) = (self.edit, reported.is_broken_by_change);
+        (self.is_plain_edit && edit.is_some()).then_some(RepairClaim {
+            service,
+            repair: RepairKind::Undo,
+            edit,
+            prevents_start,
+        })
+    }
+
     /// Whether the check has never passed, and nothing explains that. Another host may then show how it works.
     pub fn needs_comparison(&self) -> bool {
         self.times.0 == self.times.1

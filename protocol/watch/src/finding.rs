@@ -70,6 +70,17 @@ impl Finding {
         finding
     }
 
+    /// Any failure of a service or a URL counts from its first probe. The agent clears that flag once it reports the failure.
+    pub fn details_to_report(self, is_of_url: bool) -> CheckDetails {
+        let is_of_service = is_of_url || !self.details.service.is_empty();
+        let has_failed = self.verdict == Verdict::Fail || self.awaits_restart;
+        CheckDetails {
+            is_starting: self.observation == Some(Observation::Starting),
+            is_confirming: self.details.is_confirming || (is_of_service && has_failed),
+            ..self.details
+        }
+    }
+
     pub(crate) fn with_effect(mut self, effect: Option<Effect>) -> Self {
         self.details.fails_visitors = effect.is_some_and(|it| !it.is_of_processes());
         self.details.hangs = effect.is_some_and(Effect::hangs);

@@ -5,6 +5,7 @@
 //! - `input` has the inputs and the outputs, and `id` the name of a service.
 //! - `sample` has what a running service does. `logged` finds errors, shapes of lines and `requests` in logs.
 //! - [`life`] says whether a service has crashed, was stopped, loops or is frozen. [`looks`] makes a `finding` of that.
+//! - `activation` keeps a check from starting a service.
 //! - `good_state` is how a service last worked.
 //! - `rules` compare a sample with that state. Each difference is a `deviation`, which only evidence of health ends.
 //! - `service` applies the rules, and returns the `health` of a service.
@@ -20,6 +21,7 @@
 //! - `watch` has the entry, `Watch::handle(now, input)`.
 
 mod absence;
+mod activation;
 mod check_result;
 mod deviation;
 mod explanation;
@@ -59,6 +61,7 @@ mod undo;
 mod watch;
 
 pub use absence::Unlisted;
+pub use activation::{Rest, SocketState};
 pub use check_result::{CheckKind, CheckResult, MeshFacts, Target};
 pub use deviation::Client;
 pub use explanation::{Explanation, Inquiry};
@@ -100,7 +103,7 @@ pub use search::{
 pub use step::Step;
 pub use suspect::Suspect;
 pub use swarm::{SwarmTask, TaskState};
-pub use told::Told;
+pub use told::{Recall, Told};
 pub use traffic::Traffic;
 pub use undo::{Decision, Harm, Proof, Recovery};
-pub use watch::Watch;
+pub use watch::{Follows, Watch};

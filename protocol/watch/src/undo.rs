@@ -1,7 +1,9 @@
 //! Decides whether an undo has helped: its service must serve for a while, and no other one may be worse off.
 
 use crate::{Finding, Watch};
-use protocol_types::{id::Name, service_health::ServiceHealth, verdict::Verdict};
+use protocol_types::{
+    health_report::Observation, id::Name, service_health::ServiceHealth, verdict::Verdict,
+};
 use std::time::Duration;
 
 /// How long a service has to recover, and how long its check must then pass.
@@ -47,15 +49,24 @@ impl Finding {
 }
 
 impl Watch {
-    /// Judges a run of the check that an undo is for.
+    /// Whether a result may still change by itself, because the manager has just started its service again.
+    pub fn is_in_start(&self, found: &Finding, now: Duration) -> bool {
+        let is_on_trial = found.verdict == Verdict::Warn
+            && !found.details.is_stopped()
+            && self.is_on_trial(&found.details.service, now);
+        is_on_trial || found.observation == Some(Observation::Starting)
+    }
+
+    /// Judges a run of the check that an undo is for. `has_no_port` says that its unit has none of its known ports.
     pub fn recovery(
         &self,
         check: &Name,
         service: Option<&String>,
-        found: Finding,
+        (found, has_no_port): (Finding, bool),
         now: Duration,
     ) -> Recovery {
         match found.verdict {
+            Verdict::Pass if has_no_port => Recovery::Unproven(None),
             _ if ServiceHealth::is_proven_by(found.verdict, &found.details) => {
                 Recovery::Serves(None)
             }
@@ -123,6 +134,15 @@ impl Proof {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn unit_without_its_port_proves_no_undo() {
+        let (check, active) = (Name::parse("shop").unwrap(), Finding::new(Verdict::Pass, "active"));
+        let look = |lacks| {
+            Watch::default().recovery(&check, None, (active.clone(), lacks), Duration::ZERO)
+        };
+        assert_eq!([false, true].map(look), [Recovery::Serves(None), Recovery::Unproven(None)]);
+    }
 
     #[test]
     fn first_try_gives_up_earlier() {

@@ -8,21 +8,20 @@ use node_api::{
     peer_messages::{PeerRequest, PeerResponse},
 };
 use node_changes::{Diagnosis, Difference, Explanation};
-use node_system::services::uptime;
+use node_system::{HostResult, services::uptime};
 use protocol::{
     ledger::incident::Incident,
     types::{
         id::{IncidentId, Name, PeerId},
         numbered::Numbered,
         refusal::Refusal,
-        report::SharedCause,
         text::printable,
         text_order::in_order,
         verdict::Verdict,
     },
 };
-use protocol_watch::{Input, Inquiry, RestartFindings};
-use std::time::{Duration, Instant};
+use protocol_watch::{Input, Recall, RestartFindings};
+use std::time::Duration;
 
 /// An overloaded host then answers with what its check has found.
 const INVESTIGATE_WITHIN: Duration = Duration::from_secs(9);
@@ -32,9 +31,6 @@ const SAVE_WITHIN: Duration = Duration::from_secs(2);
 
 /// The leader sends a message again after 30 seconds, and the notifier needs its share of that.
 const ANSWER_WITHIN: Duration = Duration::from_secs(13);
-
-/// An open page asks every few seconds.
-const FRESH_FOR: Duration = Duration::from_secs(20);
 
 /// Another host can send anything.
 const TEXT_BYTES_MAX: usize = 800;
@@ -97,74 +93,62 @@ pub(crate) async fn own(daemon: &Daemon, id: IncidentId) -> Result<Diagnosis, St
     {
         return Ok(cause.limited_to(daemon.agent().ledger().format()));
     }
-    let at_hand = failing(daemon, id)
-        .and_then(|(incident, _)| Some((latest_findings(daemon, &incident)?.found, incident)));
+    // The investigation may drop the latest findings.
+    let at_hand = failing(daemon, id).and_then(|(incident, _)| {
+        let latest = daemon.host.facts.services().ask(|it| it.inquiry(incident.trigger.check()?));
+        Some((latest?.found, incident))
+    });
     let found = tokio::time::timeout(INVESTIGATE_WITHIN, Box::pin(explanation(daemon, id))).await;
     let Explanation { diagnosis, edit, .. } = match found {
         Ok(found) => found?,
-        Err(_late) => without_investigation(daemon, id, at_hand).await?,
+        Err(_late) => {
+            tracing::info!(incident = %id, "the investigation takes too long; using earlier findings");
+            let (recent, incident) = at_hand.unzip();
+            match (Recall::without_search(told(daemon, id), recent), incident) {
+                (Recall { told: Some(told), .. }, _) => told,
+                (Recall { recent: Some(it), .. }, Some(open)) => {
+                    remember(daemon, &open, it).await?
+                }
+                _ => return Err("the investigation takes too long".to_owned()),
+            }
+        }
     };
     Ok(Diagnosis { edit, ..diagnosis }.limited_to(daemon.agent().ledger().format()))
 }
 
-/// Without its change, the question about an undo can't be answered. An outdated offer does no harm, because an undo
-/// first verifies that nothing has changed again.
-async fn without_investigation(
-    daemon: &Daemon,
-    id: IncidentId,
-    at_hand: Option<(Explanation, Incident)>,
-) -> Result<Explanation, String> {
-    tracing::info!(incident = %id, "the investigation takes too long; using earlier findings");
-    match (told(daemon, id), at_hand) {
-        (Some(told), Some((found, _))) if !told.undo.is_empty() || found.undo.is_empty() => {
-            Ok(told)
-        }
-        (_, Some((found, incident))) => remember(daemon, &incident, found).await,
-        (told, None) => told.ok_or_else(|| "the investigation takes too long".to_owned()),
+async fn explanation(daemon: &Daemon, id: IncidentId) -> Result<Explanation, String> {
+    let _turn = daemon.checks.investigated.incident_turn.lock().await;
+    let Some((incident, symptom)) = failing(daemon, id) else {
+        return Ok(told(daemon, id).unwrap_or_default());
+    };
+    let (check, memory) = (incident.trigger.check(), daemon.host.facts.services());
+    let Recall { told, recent } = memory.ask(|it| it.recall(id.0, check, uptime()));
+    if let Some(told) = if_unchanged(daemon, told).await? {
+        return Ok(told);
     }
+    let mut found = match if_unchanged(daemon, recent).await? {
+        Some(found) => found,
+        None => super::backends::investigate(daemon, symptom, true).await?,
+    };
+    Box::pin(super::healthy_peer::add_comparison(daemon, check, &mut found)).await;
+    remember(daemon, &incident, found).await
 }
 
-async fn explanation(daemon: &Daemon, id: IncidentId) -> Result<Explanation, String> {
-    let mut investigated = daemon.checks.investigated.incidents.lock().await;
-    investigated.retain(|_, at| at.elapsed() < FRESH_FOR);
-    let (changes, known) = (&daemon.host.changes, told(daemon, id));
-    // The question must stay the same until a file changes.
-    let has_offer = known.as_ref().is_some_and(|known| !known.undo.is_empty());
-    let is_current = match &known {
-        Some(known) if has_offer => {
-            known.is_careful && changes.changed_again(&known.undo).await?.is_none()
-        }
-        // The leader asks for an undo as soon as the check has found one.
-        Some(_) | None => {
-            let latest = failing(daemon, id).and_then(|(incident, _)| of_check(daemon, &incident));
-            investigated.contains_key(&id) && latest.is_none_or(|it| it.undo.is_empty())
-        }
-    };
-    let Some((incident, symptom)) = failing(daemon, id).filter(|_| !is_current) else {
-        return Ok(known.unwrap_or_default());
-    };
-    let mut found = match of_check(daemon, &incident) {
-        Some(found) if changes.changed_again(&found.undo).await?.is_none() => found,
-        Some(_) | None => super::backends::investigate(daemon, symptom, true).await?,
-    };
-    Box::pin(super::healthy_peer::add_comparison(daemon, incident.trigger.check(), &mut found))
-        .await;
-    investigated.insert(id, Instant::now());
-    let Diagnosis { cause, change, .. } = &found.diagnosis;
-    // The lines of a log that explain a long outage may be gone by now.
-    match known.filter(|_| !has_offer && cause.is_empty() && change.is_empty()) {
-        Some(known) => Ok(known),
-        None => remember(daemon, &incident, found).await,
-    }
+async fn if_unchanged(
+    daemon: &Daemon,
+    found: Option<Explanation>,
+) -> HostResult<Option<Explanation>> {
+    let Some(found) = found else { return Ok(None) };
+    Ok(daemon.host.changes.changed_again(&found.undo).await?.is_none().then_some(found))
 }
 
 /// After an approved start has failed. The findings behind its question lack the error of that start.
-pub(crate) async fn forget_findings(daemon: &Daemon, id: IncidentId, check: &Name) {
-    daemon.checks.investigated.incidents.lock().await.remove(&id);
+pub(crate) async fn forget_findings(daemon: &Daemon, check: &Name) {
+    let _turn = daemon.checks.investigated.incident_turn.lock().await;
     daemon.host.facts.services().tell(Input::StartFailed { check: check.clone() });
 }
 
-/// Redacts the findings, and keeps them as what people were told.
+/// Redacts the findings, and returns those that people get.
 async fn remember(
     daemon: &Daemon,
     incident: &Incident,
@@ -173,13 +157,12 @@ async fn remember(
     let (id, memory) = (incident.id, daemon.host.facts.services());
     let mask = crate::outgoing::with_patterns_of(incident, daemon.host.secrets.mask())?;
     let diagnosis = with_texts(found.diagnosis, |text| in_order(&printable(&mask.redact(&text))));
-    let found = Explanation { diagnosis, ..found };
-    memory.tell(Input::Told { incident: id.0, found: found.clone().into() });
+    memory.tell(Input::Told { incident: id.0, found: Explanation { diagnosis, ..found }.into() });
     let saved = tokio::time::timeout(SAVE_WITHIN, memory.save()).await;
     if !matches!(saved, Ok(Ok(()))) {
         tracing::info!(incident = %id, ?saved, "a restart of the agent may lose this cause");
     }
-    Ok(found)
+    Ok(told(daemon, id).unwrap_or_default())
 }
 
 pub(super) fn send_late_cause(daemon: &Daemon, id: IncidentId, text: &str) -> Result<(), String> {
@@ -221,17 +204,6 @@ fn symptom_of(daemon: &Daemon, name: &Name) -> Option<node_changes::Symptom> {
     let ((check, _), state) =
         agent.signed_check(name).ok().zip(agent.view().check(daemon.me, name))?;
     failures::symptom(&check, &agent.view().details(daemon.me, name), &state.summary)
-}
-
-fn latest_findings(daemon: &Daemon, incident: &Incident) -> Option<Inquiry> {
-    daemon.host.facts.services().ask(|it| it.inquiry(incident.trigger.check()?))
-}
-
-/// The findings of the latest run of the check, unless a disk still has to be searched.
-fn of_check(daemon: &Daemon, incident: &Incident) -> Option<Explanation> {
-    let known = latest_findings(daemon, incident)?;
-    let is_complete = !matches!(known.found.shared_cause, Some(SharedCause::Disk(_)));
-    (is_complete && uptime() < known.found_at + FRESH_FOR).then_some(known.found)
 }
 
 /// The open incident of this host, if its check fails and no step works on it. Only a signed check names its service.

@@ -5,6 +5,7 @@ use crate::{checks::check_runner, context::Daemon, steps::step_error::StepError}
 use futures::{StreamExt, stream};
 use node_changes::{Undo, contract::check_undo, local_undo::keep_versions_as};
 use node_disk::blocking::run_blocking;
+use node_probes::checks::watched::has_no_port;
 use node_system::services::uptime;
 use protocol::{
     agent::output::Variables,
@@ -186,7 +187,8 @@ impl Restoration<'_> {
         let Some((check, variables)) = self.check else { return Recovery::Serves(None) };
         let judged = Box::pin(check_runner::judge(self.daemon, check, variables.clone())).await;
         let (memory, service) = (self.daemon.host.facts.services(), self.involved.first());
-        memory.ask(|it| it.recovery(&check.name, service, judged.finding(), uptime()))
+        let found = (judged.finding(), has_no_port(&self.daemon.host.facts, check, &judged).await);
+        memory.ask(|it| it.recovery(&check.name, service, found, uptime()))
     }
 }
 

@@ -1,18 +1,15 @@
 //! The searches for causes that are under way. The watcher has their results.
 
 use node_changes::Explanation;
-use protocol::types::{
-    id::{IncidentId, Name},
-    service_status::ServiceStatus,
-};
+use protocol::types::{id::Name, service_status::ServiceStatus};
 use std::{collections::BTreeMap, time::Instant};
 
 #[derive(Debug, Default)]
 pub(crate) struct Investigated {
     /// The search for each check that has outlasted a run.
     pub(super) searches: parking_lot::Mutex<BTreeMap<Name, SlowSearch>>,
-    /// When each incident was last investigated. It stays locked during an investigation.
-    pub(super) incidents: tokio::sync::Mutex<BTreeMap<IncidentId, Instant>>,
+    /// Held during the investigation of an incident.
+    pub(super) incident_turn: tokio::sync::Mutex<()>,
     /// Held while a client on another host gets its answer.
     pub(super) client_turn: tokio::sync::Mutex<()>,
 }

@@ -6,12 +6,8 @@ use super::{
 };
 use crate::{checks::check_runner, context::Daemon, steps::step_error::StepError};
 use node_changes::Explanation;
-use node_probes::checks::Judged;
 use node_system::services::uptime;
-use protocol::{
-    agent::Observation,
-    types::{id::IncidentId, shared_change::EditId, verdict::Verdict},
-};
+use protocol::types::{id::IncidentId, shared_change::EditId, verdict::Verdict};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -28,14 +24,11 @@ pub(crate) async fn verdict_after_start(
     let (facts, deadline) = (&daemon.host.facts, Instant::now() + step_timeout / WAIT_PARTS);
     loop {
         facts.forget();
-        let Judged { run, observation, details, .. } =
-            Box::pin(check_runner::judge(daemon, check, variables.clone())).await;
-        let is_on_trial = run.verdict == Verdict::Warn
-            && !details.is_stopped()
-            && facts.services().ask(|it| it.is_on_trial(&details.service, uptime()));
-        let is_starting = is_on_trial || observation == Some(Observation::Starting);
-        if !is_starting || Instant::now() >= deadline {
-            return run.verdict;
+        let found = Box::pin(check_runner::judge(daemon, check, variables.clone())).await.finding();
+        if !facts.services().ask(|it| it.is_in_start(&found, uptime()))
+            || Instant::now() >= deadline
+        {
+            return found.verdict;
         }
         sleep(CHECK_EVERY).await;
     }
@@ -51,17 +44,13 @@ pub(crate) async fn run(
     let changes = &daemon.host.changes;
     let approved = approved
         .ok_or(StepError::declined("no approval names a change, and the step needs `approve`"))?;
-    let shared = EditId::parse(&approved);
-    let is_approved = |it: &Explanation| {
-        !it.undo.is_empty()
-            && (it.diagnosis.change == approved || (shared.is_some() && it.edit == shared))
-    };
+    let is_approved = |it: &Explanation| it.offers(&approved);
     let present = async || {
         diagnoses::investigate_check(daemon, &check.0.name).await.map(|it| it.filter(is_approved))
     };
     let offer = match diagnoses::told(daemon, incident).filter(is_approved) {
         // The question has shown the difference of another host.
-        None if shared.is_some() => present().await?,
+        None if EditId::parse(&approved).is_some() => present().await?,
         known => known,
     };
     let mut offer = offer.ok_or(StepError::declined(format!(

@@ -11,7 +11,7 @@ use protocol::{
     agent::{Input, Observation, output::Variables},
     document::{Check, Probe},
     record::Trigger,
-    types::{id::Name, report::CheckDetails, service_health::ServiceHealth, verdict::Verdict},
+    types::{id::Name, service_health::ServiceHealth, verdict::Verdict},
 };
 use protocol_watch::life::Launch;
 use std::time::Duration;
@@ -37,29 +37,25 @@ pub(crate) async fn run_scheduled(
     let observed = async {
         let mut judged = judge(daemon, &check, variables).await;
         if check.watched_service().is_none() {
-            let explained = daemon.checks.service_watch.explain_run(&check, &mut judged.run).await;
-            judged.observation = explained.or(judged.observation);
+            judged = daemon.checks.service_watch.explain(&check, judged).await;
         }
         crate::changes::failures::annotate(daemon, &check, &mut judged).await;
         judged
     };
-    let Judged { mut run, observation, details, awaits_restart, .. } =
+    let mut judged =
         daemon.shutdown.cancel_commands.run_until_cancelled(Box::pin(observed)).await?;
     // The start of a recipe needs no supervisor.
-    if run.verdict == Verdict::Fail
+    if judged.run.verdict == Verdict::Fail
         && daemon.checks.service_watch.take_end(&check.name)
         && check.each.is_none()
     {
         supervised_steps::expect_step(daemon);
     }
-    daemon.checks.service_watch.follow(&check, run.verdict);
+    daemon.checks.service_watch.follow(&check, judged.run.verdict);
     let usual = daemon.checks.models.usual(&check, daemon.now().wall);
-    daemon.checks.models.judge(&check, &mut run, daemon.now().wall);
-    let is_starting = observation == Some(Observation::Starting);
-    let is_of_service = !details.service.is_empty() || matches!(check.probe, Probe::Http(_));
-    let is_confirming = details.is_confirming
-        || (is_of_service && (run.verdict == Verdict::Fail || awaits_restart));
-    let details = CheckDetails { is_starting, is_confirming, ..details };
+    daemon.checks.models.judge(&check, &mut judged.run, daemon.now().wall);
+    let details = judged.finding().details_to_report(matches!(check.probe, Probe::Http(_)));
+    let Judged { run, observation, .. } = judged;
     // The run that lists the items of a check says nothing about their health.
     if check.items().is_none() {
         let counted = ServiceHealth::in_history(run.verdict, &details);

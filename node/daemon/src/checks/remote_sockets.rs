@@ -7,8 +7,8 @@ use node_api::{
     peer_fields::SocketRequest,
     peer_messages::{PeerRequest, PeerResponse},
 };
-use node_probes::checks::tools::SocketState;
 use protocol::types::{id::PeerId, report::Server};
+use protocol_watch::SocketState;
 use std::time::Duration;
 use tokio::time::timeout;
 

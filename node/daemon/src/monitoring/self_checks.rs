@@ -5,12 +5,13 @@ use async_trait::async_trait;
 use node_api::peer_messages::{PeerRequest, PeerResponse};
 use node_disk::{blocking::run_blocking, durable_file};
 use node_net::StreamKind;
-use node_probes::checks::tools::{Own, SocketState};
+use node_probes::checks::tools::Own;
 use protocol::{
     codec,
     document::{AlertProbe, Measured, MeshProbe, self_check::clock_off},
     types::{id::PeerId, rendezvous_hash, verdict::Verdict},
 };
+use protocol_watch::SocketState;
 use std::{
     path::Path,
     sync::{Arc, Weak},

@@ -8,11 +8,7 @@ use protocol::{
     agent::{WorkOrder, output::Variables},
     document::{Check, Probe, parse::standing_approval::StandingApproval},
     record::Trigger,
-    types::{
-        healing::{RepairClaim, RepairKind},
-        report::SharedCause,
-        verdict::Verdict,
-    },
+    types::verdict::Verdict,
 };
 use protocol_watch::{Input, ServiceId, TargetKind};
 use std::time::Duration;
@@ -90,17 +86,9 @@ pub(super) async fn covered_undo(
 ) -> Result<(String, Explanation), StepError> {
     let found = diagnoses::investigate_check(daemon, &check.name).await?.unwrap_or_default();
     let details = daemon.agent().view().details(daemon.me, &check.name);
-    let claim = RepairClaim {
-        service: match found.shared_cause.clone() {
-            Some(SharedCause::Service(owner)) => owner,
-            Some(SharedCause::Disk(_)) | None => details.service,
-        },
-        repair: RepairKind::Undo,
-        edit: found.edit,
-        prevents_start: details.is_broken_by_change,
-    };
-    let edit =
-        found.edit.filter(|_| found.is_plain_edit && approvals.iter().any(|it| it.covers(&claim)));
+    let claim =
+        found.undo_claim(details).filter(|claim| approvals.iter().any(|it| it.covers(claim)));
+    let edit = claim.and_then(|it| it.edit);
     edit.map(|it| (it.to_string(), found))
         .ok_or(StepError::declined("no standing approval covers this change"))
 }

@@ -56,7 +56,7 @@ impl Judged {
         }
     }
 
-    pub(super) fn replaced(self, judge: impl FnOnce(Finding) -> Finding) -> Self {
+    pub(crate) fn replaced(self, judge: impl FnOnce(Finding) -> Finding) -> Self {
         let finding = judge(self.finding());
         Self::of(self.run, finding)
     }

@@ -52,7 +52,7 @@ mod site_placeholder;
 mod site_turns;
 mod site_visit;
 mod smart;
-mod systemd_unit;
+pub(crate) mod systemd_unit;
 mod tcp;
 mod tls;
 pub mod tools;
@@ -61,6 +61,7 @@ pub mod watched;
 pub(crate) mod work;
 
 pub use launched::{RunningLaunch, consider_stop};
+pub use protocol_watch::SocketState;
 pub use remote_rest::socket_state;
 pub use result::CheckRun;
 pub use {bound_probe::address_of, judged::Judged};

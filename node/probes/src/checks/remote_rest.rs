@@ -1,21 +1,15 @@
 //! Keeps a check from starting a stopped service on another host. Both hosts have their part here.
 
-use super::{
-    resting::{self, Rest},
-    tools::{SocketState, Tools},
-};
+use super::{resting, tools::Tools};
 use node_system::{
     HostResult,
     facts::Facts,
-    managers::systemd::{
-        ActiveState,
-        activation::{self, Target},
-    },
+    managers::systemd::activation::{self, Target},
     services::{UnitService, uptime},
 };
 use parking_lot::Mutex;
 use protocol::document::{Check, Probe};
-use protocol_watch::{Finding, life::Phase};
+use protocol_watch::{Rest, SocketState};
 use std::{collections::BTreeMap, time::Duration};
 
 /// Most addresses have no socket unit, so their hosts are asked rarely.
@@ -37,17 +31,13 @@ pub(super) async fn rest(tools: &Tools, check: &Check, targets: &[Target]) -> Op
             continue;
         }
         match own.socket_on_other_host(host, *port, is_http).await {
-            Some(SocketState::Stopped(name)) => {
-                let summary = format!("not asked: {name} is stopped, and a request would start it");
-                return Some(Rest::Judged(Box::new(Finding::absent(summary, "").into())));
-            }
-            Some(SocketState::Changing(when)) => return Some(Rest::Waits(when)),
             Some(SocketState::NoSocketUnit) => {
                 let (mut all, now) = (plain.0.lock(), uptime());
                 all.retain(|_, due| now < *due);
                 all.insert(key, now + ASK_AGAIN_AFTER);
             }
             Some(SocketState::Open) | None => {}
+            Some(state) => return state.rest(),
         }
     }
     None
@@ -72,22 +62,12 @@ pub async fn socket_state(
     services.extend(direct.map(|it| it.service.clone()));
     for name in &services {
         if facts.is_paused() {
-            return Ok(SocketState::Changing("during the pause".to_owned()));
+            return Ok(SocketState::paused());
         }
         let unit = UnitService::read(facts, name, false).await?;
-        match unit.facts.phase {
-            // One that has never run, or that ends when it is idle, is meant to start on demand.
-            Phase::Ended(end) if end.was_requested == Some(true) && !end.ran_for.is_zero() => {
-                return Ok(SocketState::Stopped(name.clone()));
-            }
-            Phase::Changing if unit.state.active_state == ActiveState::Deactivating => {
-                return Ok(SocketState::Changing(format!("while {name} stops")));
-            }
-            Phase::Ended(_)
-            | Phase::Changing
-            | Phase::Running(_)
-            | Phase::Paused
-            | Phase::Retrying => {}
+        let state = SocketState::of_unit(name, &unit.facts.phase, unit.state.active_state);
+        if state != SocketState::Open {
+            return Ok(state);
         }
     }
     Ok(if services.is_empty() { SocketState::NoSocketUnit } else { SocketState::Open })

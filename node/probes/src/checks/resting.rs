@@ -1,6 +1,4 @@
-//! Keeps a check from starting a service through a socket unit.
-//!
-//! A stopped service is not asked. During a pause, none with a socket unit is, because it may be stopped at any moment.
+//! Finds the services that a check could start through a socket unit, and obeys the [`Rest`] for them.
 
 use super::{
     Judged,
@@ -13,27 +11,23 @@ use super::{
 use crate::service_watch::targets;
 use node_disk::blocking::run_blocking;
 use node_system::{
-    HostError,
+    HostResult,
     facts::{Facts, addresses::sockets_at},
     managers::{
         engines,
-        systemd::{
-            ActiveState,
-            activation::{self, Activator, Target},
-        },
+        systemd::activation::{self, Activator, Target},
     },
     sites::{self, Site},
 };
 use protocol::{
-    agent::Observation,
     document::{Check, Probe, spec::ServiceName},
     types::verdict::Verdict,
 };
-use protocol_watch::Finding;
+use protocol_watch::{Finding, Rest};
 use std::collections::BTreeSet;
 
 #[derive(Default)]
-struct LatestResult(Option<Judged>);
+struct LatestResult(Option<Finding>);
 
 /// Returns the result of `run`, unless its request could start a service.
 pub(super) async fn unless_it_starts(
@@ -47,79 +41,43 @@ pub(super) async fn unless_it_starts(
         return run.await;
     }
     let rests = match has_engine {
-        Some(socket) if engines::must_rest(facts, socket).await => {
-            Some(Rest::Waits("during the pause".to_owned()))
-        }
-        Some(_) | None => match rest(facts, check, &services, &targets).await {
-            None => remote_rest::rest(tools, check, &targets).await,
+        Some(socket) if engines::must_rest(facts, socket).await => Ok(Some(Rest::paused())),
+        Some(_) | None => match rest(facts, &services, &targets).await {
+            Ok(None) => Ok(remote_rest::rest(tools, check, &targets).await),
             found => found,
         },
     };
     let latest = || facts.run_memory().lock::<LatestResult>(check);
     let judged = match rests {
-        None => run.await,
-        Some(Rest::Judged(judged)) => *judged,
-        Some(Rest::Waits(when)) => return repeated(latest().await.0.clone(), &when),
+        Ok(None) => Ok(run.await),
+        Ok(Some(Rest::Finds(finding))) => Ok((*finding).into()),
+        Ok(Some(Rest::Fails(finding))) => {
+            let name = finding.details.service.clone();
+            let probed = BoundRun { judged: (*finding).into(), address: None };
+            service::of_unit(facts, check, &name, probed).await
+        }
+        Ok(Some(Rest::Waits(when))) => {
+            return Rest::repeated(latest().await.0.clone(), &when).into();
+        }
+        Err(why) => Err(why),
     };
-    latest().await.0 = Some(judged.clone());
-    judged
-}
-
-pub(super) enum Rest {
-    /// The latest result stays. The text says when.
-    Waits(String),
-    Judged(Box<Judged>),
-}
-
-fn repeated(latest: Option<Judged>, when: &str) -> Judged {
-    let Some(mut judged) = latest else {
-        return Finding::absent(format!("not asked {when}"), "").into();
-    };
-    judged
-        .observation
-        .take_if(|found| !matches!(found, Observation::Items(_) | Observation::Starting));
-    judged.run = CheckRun::new(
-        judged.run.verdict,
-        format!("not asked {when}; before that: {}", judged.run.summary),
-    );
+    let judged = judged.unwrap_or_else(|why| (CheckRun::new(Verdict::Unknown, why), None).into());
+    latest().await.0 = Some(judged.finding());
     judged
 }
 
 async fn rest(
     facts: &Facts,
-    check: &Check,
     services: &BTreeSet<String>,
     targets: &[Target],
-) -> Option<Rest> {
-    let asleep = |name: &str| {
-        let summary = format!("not asked: {name} doesn't run, and a request would start it");
-        Some(Rest::Judged(Box::new(Finding::absent(summary, name).into())))
-    };
-    let unclear = |why: HostError| Judged::from((CheckRun::new(Verdict::Unknown, why), None));
+) -> HostResult<Option<Rest>> {
     for name in services {
         if facts.is_paused() {
-            return Some(Rest::Waits("during the pause".to_owned()));
+            return Ok(Some(Rest::paused()));
         }
-        let state = match facts.systemd().unit(name).await {
-            Ok(state) => state,
-            Err(why) => return Some(Rest::Judged(Box::new(unclear(why.into())))),
-        };
-        match (state.active_state, state.has_job()) {
-            (ActiveState::Deactivating, _) => {
-                return Some(Rest::Waits(format!("while {name} stops")));
-            }
-            (ActiveState::Active, true) => {
-                return Some(Rest::Waits(format!("while {name} changes")));
-            }
-            (ActiveState::Inactive, false) => return asleep(name),
-            (ActiveState::Failed, false) => {
-                let judged =
-                    Finding::new(Verdict::Fail, format!("not asked: {name} has failed")).into();
-                let judged =
-                    service::of_unit(facts, check, name, BoundRun { judged, address: None }).await;
-                return Some(Rest::Judged(Box::new(judged.unwrap_or_else(unclear))));
-            }
-            _ => {}
+        let unit = facts.systemd().unit(name).await?;
+        if let Some(rest) = Rest::of_unit(name, unit.active_state, unit.has_job()) {
+            return Ok(Some(rest));
         }
     }
     for target in targets {
@@ -128,10 +86,10 @@ async fn rest(
             && services.is_empty()
             && activation::is_unattended(facts.places(), path).await
         {
-            return asleep(&format!("the service of {}", path.display()));
+            return Ok(Some(Rest::asleep(&format!("the service of {}", path.display()))));
         }
     }
-    None
+    Ok(None)
 }
 
 /// With the socket that the check names.

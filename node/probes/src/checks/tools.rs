@@ -7,7 +7,7 @@ use protocol::{
     document::{AlertProbe, Measured, MeshProbe},
     types::{id::Labels, verdict::Verdict},
 };
-use serde::{Deserialize, Serialize};
+use protocol_watch::SocketState;
 use std::sync::Arc;
 
 #[derive(Debug, Clone)]
@@ -47,17 +47,6 @@ pub trait Own: std::fmt::Debug + Send + Sync {
     ) -> Option<SocketState> {
         None
     }
-}
-
-/// Whether a request would start a service through its socket unit. Sent between hosts: add variants only at the end.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum SocketState {
-    NoSocketUnit,
-    Open,
-    /// With the name of the service.
-    Stopped(String),
-    /// It may be stopped at any moment. The text says when, such as "during the pause".
-    Changing(String),
 }
 
 /// Describes the host to a plugin.

@@ -14,16 +14,7 @@ pub async fn result_of(
     judged: &Judged,
     mesh: MeshFacts,
 ) -> CheckResult {
-    let service = &judged.details.service;
-    let awaits_port = mesh.failure_opened_at.is_some()
-        && matches!(check.probe, Probe::Unit(_))
-        && judged.run.verdict == Verdict::Pass
-        && facts.services().ask(|it| it.had_ports(&ServiceId::unit(service)));
-    let has_no_port = awaits_port
-        && lacks_port(facts, service).await.unwrap_or_else(|why| {
-            tracing::info!(service, %why, "its ports are unknown");
-            false
-        });
+    let has_no_port = mesh.failure_opened_at.is_some() && has_no_port(facts, check, judged).await;
     let target = if let Probe::Container(_) = check.probe {
         Target::Engine
     } else if let Probe::Site(_) = check.probe {
@@ -32,6 +23,18 @@ pub async fn result_of(
         Target::Other
     };
     CheckResult { kind: kind_of(check), finding: judged.finding(), has_no_port, target, mesh }
+}
+
+/// Whether the check of a unit passes, although that unit had ports, and now has none.
+pub async fn has_no_port(facts: &Facts, check: &Check, judged: &Judged) -> bool {
+    let service = &judged.details.service;
+    matches!(check.probe, Probe::Unit(_))
+        && judged.run.verdict == Verdict::Pass
+        && facts.services().ask(|it| it.had_ports(&ServiceId::unit(service)))
+        && lacks_port(facts, service).await.unwrap_or_else(|why| {
+            tracing::info!(service, %why, "its ports are unknown");
+            false
+        })
 }
 
 async fn lacks_port(facts: &Facts, unit: &str) -> HostResult<bool> {

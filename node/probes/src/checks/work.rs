@@ -17,7 +17,7 @@ use node_system::{
     },
 };
 use protocol::document::{Check, spec::ServiceName};
-use protocol_watch::{Finding, Run, Sample, ServiceId};
+use protocol_watch::{Finding, Follows, Run, Sample, ServiceId};
 use std::time::Duration;
 
 struct Units(Vec<String>);
@@ -37,10 +37,13 @@ pub(crate) async fn candidates(facts: &Facts) -> HostResult<Vec<String>> {
             let all =
                 units.as_ref().as_ref()?.iter().filter(|unit| !unit.is_down() && !unit.delegate);
             let watched = all.filter(|unit| {
-                let expected = host.services().get(&unit.id()).expected;
-                (unit.is_lasting() || expected.should_run)
-                    && (host.services().ask(|it| it.had_processes(&unit.id()))
-                        || !members::in_cgroup(&unit.control_group).is_empty())
+                match host.services().ask(|it| it.follows_work(&unit.id(), unit.is_lasting())) {
+                    Follows::Yes => true,
+                    Follows::No => false,
+                    Follows::IfItHasProcesses => {
+                        !members::in_cgroup(&unit.control_group).is_empty()
+                    }
+                }
             });
             Ok(Units(watched.map(|unit| unit.name.clone()).collect()))
         });
@@ -128,8 +131,7 @@ async fn ended_container(
         return Ok(Finding::absent(format!("{name} doesn't run"), name).into());
     };
     service::accept(facts, &id, environment);
-    let expected = facts.services().get(&id).expected;
-    let is_removed = expected.uninstalled_at.is_some() || expected.origin.is_lost;
+    let is_removed = facts.services().ask(|it| it.is_removed(&id));
     Ok(work::examine_ended(facts, check, &id, is_removed).await?.finding.into())
 }
 

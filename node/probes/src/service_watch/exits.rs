@@ -1,4 +1,4 @@
-//! Waits for the end of a process, and decides whether it was a crash.
+//! Waits for the end of a process, and collects the facts that tell whether it was a crash.
 
 use super::kill_events::{KillEvents, is_fatal};
 use node_system::{
@@ -8,24 +8,13 @@ use node_system::{
         processes::{self, Process},
     },
 };
-use protocol_watch::life::End;
+use protocol_watch::life::{Crash, Keepers, UnitAfterExit};
 use rustix::{
     io::Errno,
     process::{Pid, PidfdFlags, pidfd_open},
 };
 use std::{io, os::fd::OwnedFd, time::Duration};
 use tokio::io::unix::AsyncFd;
-
-/// Parents that start a child again by themselves.
-const SUPERVISORS: [&str; 7] = [
-    "runsv",
-    "supervise",
-    "s6-supervise",
-    "supervisord",
-    "supervise-daemo",
-    "conmon",
-    "containerd-shim",
-];
 
 /// The pauses while systemd has not noticed the end of its main process, in milliseconds.
 const PAUSES: [u64; 8] = [1, 2, 5, 10, 30, 100, 300, 1_000];
@@ -34,9 +23,7 @@ pub(super) struct Watched {
     pid: i32,
     handle: AsyncFd<OwnedFd>,
     pub(super) unit: Option<String>,
-    /// Whether it is the main process of its unit, or a child of that. systemd then knows best.
-    is_systemds: bool,
-    is_supervised: bool,
+    keepers: Keepers,
 }
 
 /// `None` if the process has ended. Needs Linux 5.3.
@@ -59,8 +46,7 @@ impl Watched {
     pub(super) async fn open(facts: &Facts, process: &Process) -> io::Result<Option<Self>> {
         let (places, pid) = (facts.places(), process.pid);
         let Some(handle) = open(pid)? else { return Ok(None) };
-        let is_supervised = processes::one(&places.proc, process.parent)
-            .is_some_and(|parent| SUPERVISORS.contains(&parent.name.as_str()));
+        let parent = processes::one(&places.proc, process.parent).map(|it| it.name);
         // A step can leave a process in the unit of the agent.
         let own = processes::unit_of(&places.proc, std::process::id().cast_signed());
         let unit = processes::unit_of(&places.proc, pid)
@@ -72,7 +58,7 @@ impl Watched {
                 [0, pid, process.parent].contains(&state.main_pid) && !state.has_exited()
             });
         }
-        Ok(Some(Self { pid, handle, unit, is_systemds, is_supervised }))
+        Ok(Some(Self { pid, handle, unit, keepers: Keepers::of(parent.as_deref(), is_systemds) }))
     }
 
     pub(super) async fn end(&self) {
@@ -82,24 +68,23 @@ impl Watched {
     /// Call this right after [`Self::end`].
     pub(super) async fn has_crashed(&self, facts: &Facts, kills: &KillEvents) -> bool {
         let status = processes::exit_status(&facts.places().proc, self.pid);
-        let was_killed = async || {
-            !self.is_supervised
-                && match status {
-                    Some(status) if status != 0 => is_fatal(status),
-                    Some(_) | None => kills.has_killed(self.pid).await,
-                }
-        };
-        let Some(unit) = &self.unit else { return was_killed().await };
         for pause in PAUSES {
-            let Ok(state) = facts.systemd().unit(unit).await else {
-                return false;
-            };
-            let is_steady = state.is_active() && !state.has_job();
-            if !is_steady || state.main_pid != self.pid {
-                return state.final_end().is_some_and(End::is_failure)
-                    || (is_steady && !self.is_systemds && was_killed().await);
+            let mut after = None;
+            if let Some(unit) = &self.unit {
+                let Ok(state) = facts.systemd().unit(unit).await else { return false };
+                after = Some(UnitAfterExit {
+                    is_steady: state.is_active() && !state.has_job(),
+                    has_it_as_main: state.main_pid == self.pid,
+                    end: state.final_end(),
+                });
             }
-            tokio::time::sleep(Duration::from_millis(pause)).await;
+            match (self.keepers.crash(after), status) {
+                (Crash::Yes, _) => return true,
+                (Crash::No, _) => return false,
+                (Crash::IfKilled, Some(status)) if status != 0 => return is_fatal(status),
+                (Crash::IfKilled, _) => return kills.has_killed(self.pid).await,
+                (Crash::AskAgain, _) => tokio::time::sleep(Duration::from_millis(pause)).await,
+            }
         }
         false
     }

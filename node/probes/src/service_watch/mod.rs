@@ -1,7 +1,7 @@
-//! Notices at once when the service behind a check ends, and tells a crash from a restart.
+//! Notices at once when the service behind a check ends.
 //!
 //! A check that passes gets a task that waits for its process, unit or container. That costs nothing
-//! until it ends. Every doubt means "no crash", so the check then needs its usual second opinion.
+//! until it ends.
 //!
 //! - `targets` finds the processes behind a check.
 //! - `exits` waits for a process, and `kill_events` learns whether a signal has killed it.
@@ -10,7 +10,7 @@ mod exits;
 mod kill_events;
 pub(crate) mod targets;
 
-use crate::checks::CheckRun;
+use crate::checks::{Judged, systemd_unit::status_of};
 use exits::Watched;
 use kill_events::KillEvents;
 use node_system::{
@@ -20,19 +20,18 @@ use node_system::{
             self, Container, ContainerError,
             service::{record, record_removal},
         },
-        systemd::{ActiveState, Event, unit::Unit},
+        systemd::Event,
     },
 };
 use parking_lot::Mutex;
 use protocol::{
-    agent::Observation,
     document::{
         Check, Probe,
         spec::{ContainerSpec, UnitSpec},
     },
-    types::{health_report::STARTING, id::Name, verdict::Verdict},
+    types::{id::Name, verdict::Verdict},
 };
-use protocol_watch::life::End;
+use protocol_watch::life::ContainerExit;
 use std::{
     collections::BTreeMap,
     sync::{Arc, OnceLock},
@@ -150,26 +149,20 @@ impl ServiceWatch {
         );
     }
 
-    /// Asks systemd why the service of a check fails. It is not broken while systemd restarts it.
-    pub async fn explain_run(&self, check: &Check, run: &mut CheckRun) -> Option<Observation> {
-        let unit = self
-            .watches
-            .lock()
-            .get(&check.name)
-            .and_then(|watch| watch.service.lock().unit.clone());
-        let unit = unit.filter(|_| run.verdict == Verdict::Fail)?;
-        let state = self.sources.facts.systemd().unit(&unit).await.ok()?;
-        if (state.has_job() || (state.active_state == ActiveState::Activating && !state.is_down()))
-            && !state.is_retrying()
-        {
-            let Unit { active, sub, .. } = state.summary();
-            (run.verdict, run.summary) = (
-                Verdict::Unknown,
-                format!("{STARTING}{unit} is {active} ({sub}); {}", run.summary),
-            );
-            return Some(Observation::Starting);
+    /// Asks systemd why the service of a check fails, if that check doesn't name it.
+    pub async fn explain(&self, check: &Check, judged: Judged) -> Judged {
+        let unit =
+            self.watches.lock().get(&check.name).and_then(|it| it.service.lock().unit.clone());
+        let Some(unit) = unit.filter(|_| judged.run.verdict == Verdict::Fail) else {
+            return judged;
+        };
+        match self.sources.facts.systemd().unit(&unit).await {
+            Ok(state) => judged.replaced(|it| status_of(&unit, &state).explain(it)),
+            Err(error) => {
+                tracing::debug!(%error, unit, "the state of a unit is unknown");
+                judged
+            }
         }
-        state.final_end().is_some_and(End::is_failure).then_some(Observation::Crash)
     }
 }
 
@@ -292,13 +285,12 @@ impl Sources {
             record_removal(&self.facts, &running).await?;
             let container = find().await?;
             let history = record(&self.facts, &container).await?;
-            Ok::<_, ContainerError>(
-                container.has_ended()
-                    && !container.has_ended_well()
-                    && !container.is_restarted_by_engine()
-                    && history.was_stopped == Some(false)
-                    && !history.was_killed,
-            )
+            let exit = ContainerExit {
+                has_ended: container.has_ended(),
+                has_ended_well: container.has_ended_well(),
+                is_restarted_by_engine: container.is_restarted_by_engine(),
+            };
+            Ok::<_, ContainerError>(exit.is_crash(&history))
         };
         // The check runs next, and reports an engine that doesn't answer.
         Some(tokio::time::timeout(ANSWER_WITHIN, crashed).await == Ok(Ok(true)))

@@ -5,7 +5,7 @@
 //!
 //! - `events` has what the managers report. `history` remembers the runs of a service, and finds crash loops.
 //! - `activity` tells a frozen server from a busy one, and `wakeups` finds a daemon without a port that hangs.
-//! - `state` turns the facts into a state.
+//! - `state` turns the facts into a state, and `exits` judges the end of a process at once.
 //! - `status` combines that state with the result of a probe.
 //! - `launch` tells a stop from a crash if a runbook has its own start program.
 //! - `expectations` says whether people would miss a service.
@@ -14,6 +14,7 @@
 mod activity;
 mod backlog;
 mod events;
+mod exits;
 pub mod expectations;
 pub mod history;
 mod landing;
@@ -33,6 +34,7 @@ pub use activity::{Activity, Listener};
 pub use backlog::Backlog;
 pub(crate) use backlog::STUCK_MIN;
 pub use events::{ContainerRun, Life, ProgramRun, UnitDown, UnitRole, UnitRun};
+pub use exits::{ContainerExit, Crash, Keepers, UnitAfterExit};
 pub use expectations::Expectations;
 pub use history::{CrashLoop, DataSpace, Ending, ServiceHistory, ServiceRun};
 pub use landing::Landing;

@@ -5,7 +5,10 @@ use crate::{
     Finding, Watch,
     life::{CrashLoop, End},
 };
-use protocol_types::{health_report::Observation, verdict::Verdict};
+use protocol_types::{
+    health_report::{Observation, STARTING},
+    verdict::Verdict,
+};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,6 +48,18 @@ pub struct UnitStatus {
 }
 
 impl UnitStatus {
+    /// For a failed check that only needs a process of this unit. It is not broken while systemd restarts it.
+    pub fn explain(&self, probed: Finding) -> Finding {
+        let Self { name, words, .. } = self;
+        let changes = self.has_job || (self.state == ActiveState::Activating && !self.is_down);
+        if changes && !self.is_retrying {
+            let summary = format!("{STARTING}{name} is {words}; {}", probed.summary);
+            return Finding { details: probed.details, ..Finding::starting(summary) };
+        }
+        let crash = self.end.is_some_and(End::is_failure).then_some(Observation::Crash);
+        Finding { observation: crash.or(probed.observation), ..probed }
+    }
+
     fn finding(&self) -> Finding {
         use ActiveState::*;
         if self.is_down && self.has_job {

@@ -23,7 +23,7 @@ impl Watch {
             Input::Checked { check, result } => outputs = self.checked(&check, *result, now),
             Input::Searched { check, outcome } => outputs = self.searched(&check, outcome, now),
             Input::Told { incident, found } => {
-                self.is_unsaved |= self.told.explain(incident, &found)
+                self.is_unsaved |= self.told.explain(incident, &found, now.mono)
             }
             Input::Wished { id, step } => outputs.push(self.decide(&id, *step, now.mono)),
             Input::Launching { has_ended: false, .. } => self.launches.0 += 1,
@@ -34,7 +34,10 @@ impl Watch {
                 self.launches = (self.launches.0.saturating_sub(1), Some(now.mono));
             }
             Input::Repaired { check } => self.repaired(&check, now),
-            Input::StartFailed { check } => self.latest_of(&check, now).inquiry = None,
+            Input::StartFailed { check } => {
+                self.latest_of(&check, now).inquiry = None;
+                self.told.searched_at.clear();
+            }
             Input::Cured { check, incident } => {
                 self.latest_of(&check, now).cured_at = Some(now.mono);
                 incident.into_iter().for_each(|it| self.told.confirm(it));

@@ -5,6 +5,8 @@ mod handle;
 mod queries;
 mod sampled;
 
+pub use queries::Follows;
+
 use crate::{
     GoodState, ServiceId, Told,
     life::{ServiceHistory, Titles},

@@ -33,6 +33,13 @@ const LISTED_FOR: Duration = Duration::from_secs(60);
 /// A quiet site is still in use this long after its latest visitor.
 const NEXT_VISITOR_WITHIN: Duration = Duration::from_secs(300);
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Follows {
+    Yes,
+    No,
+    IfItHasProcesses,
+}
+
 /// For the samplers.
 impl Watch {
     pub fn is_empty(&self) -> bool {
@@ -125,8 +132,18 @@ impl Watch {
         self.services.get(id).is_some_and(|it| !it.good.ports.is_empty())
     }
 
-    pub fn had_processes(&self, id: &ServiceId) -> bool {
-        self.services.get(id).is_some_and(|it| !it.good.roles.is_empty())
+    /// Whether a unit that is not down becomes an item of `work`. `is_lasting` says that it is no job.
+    pub fn follows_work(&self, id: &ServiceId, is_lasting: bool) -> Follows {
+        match self.services.get(id) {
+            own if !is_lasting && own.is_none_or(|it| !it.life.expected.should_run) => Follows::No,
+            Some(it) if !it.good.roles.is_empty() => Follows::Yes,
+            Some(_) | None => Follows::IfItHasProcesses,
+        }
+    }
+
+    pub fn is_removed(&self, id: &ServiceId) -> bool {
+        let expected = self.services.get(id).map(|it| &it.life.expected);
+        expected.is_some_and(|it| it.uninstalled_at.is_some() || it.origin.is_lost)
     }
 
     pub fn deviates(&self, id: &ServiceId) -> bool {
@@ -208,7 +225,7 @@ impl Watch {
     }
 
     /// Whether it was started after a crash loop, and has not crashed since.
-    pub fn is_on_trial(&self, name: &str, now: Duration) -> bool {
+    pub(crate) fn is_on_trial(&self, name: &str, now: Duration) -> bool {
         self.named(name).any(|(_, it)| it.life.crash_loop(now) == Some(CrashLoop::OnTrial))
     }
 

@@ -45,7 +45,7 @@ impl Repair<'_> {
                 if self.has_approval()
                     && let Ok((check, _)) = check_of(self.daemon, self.order)
                 {
-                    diagnoses::forget_findings(self.daemon, self.order.incident, &check.name).await;
+                    diagnoses::forget_findings(self.daemon, &check.name).await;
                 }
                 let cause = self.excerpt(name, unit.last_lines().await).await;
                 let cause =
