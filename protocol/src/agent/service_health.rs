@@ -37,6 +37,14 @@ impl AgentContext {
         })
     }
 
+    /// Whether its host is heard, and this check shows that its service works.
+    pub fn is_proven(&self, peer: PeerId, check: &Name) -> bool {
+        let state = self.view.check(peer, check).filter(|_| self.is_heard(peer));
+        state.is_some_and(|it| {
+            ServiceHealth::is_proven_by(it.verdict, &self.view.details(peer, check))
+        })
+    }
+
     /// The verdict that people see for a check. `None` if it shows nothing, as for a service that was removed.
     pub fn shown_verdict(&self, peer: PeerId, check: &Name) -> Option<Verdict> {
         match self.health_of(peer, check)? {

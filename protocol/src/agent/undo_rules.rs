@@ -15,7 +15,6 @@ use crate::{
         refusal::Refusal,
         report::Server,
         time::{Now, Timestamp},
-        verdict::Verdict,
     },
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -102,13 +101,9 @@ impl Agent {
 
     /// A host to compare with: it is up, and its service passes this check.
     pub fn healthy_peer(&self, check: &Name) -> Option<PeerId> {
-        let (view, labels) = (self.view(), self.context.labels());
-        let healthy = self.ledger().roster().running().filter(|(peer, _)| {
-            *peer != self.info().id
-                && view.is_alive(*peer) != Some(false)
-                && view.check(*peer, check).is_some_and(|it| it.verdict == Verdict::Pass)
-                && !view.details(*peer, check).is_absent
-        });
+        let (labels, running) = (self.context.labels(), self.ledger().roster().running());
+        let healthy = running
+            .filter(|(peer, _)| *peer != self.info().id && self.context.is_proven(*peer, check));
         let likeness =
             |other: &Labels| other.iter().filter(|(key, it)| labels.get(*key) == Some(it)).count();
         healthy.max_by_key(|(_, member)| likeness(&member.labels)).map(|(peer, _)| peer)

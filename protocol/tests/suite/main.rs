@@ -100,6 +100,7 @@ mod rollback;
 mod rollouts;
 mod server_checks;
 mod service_hours;
+mod settling;
 mod shared_changes;
 mod slices;
 mod stable_selection;

@@ -113,12 +113,27 @@ fn info(place: u8, named: &str, role: &str, zone: &str) -> PeerInfo {
     }
 }
 
+fn of_this_release(place: u8, mut peer: PeerInfo) -> PeerInfo {
+    peer.run.format = Format::NEWEST;
+    peer.run.signature = key(place).sign(&peer.signed_start()).to_vec();
+    peer
+}
+
 impl Sample {
     /// Three hosts without a problem. This agent has not heard from web-2 yet.
     pub fn quiet() -> Self {
+        Self::founded(DOCUMENTS, |_, peer| peer)
+    }
+
+    /// The same hosts, with the newest format.
+    pub fn with_documents(documents: &str) -> Self {
+        Self::founded(documents, of_this_release)
+    }
+
+    fn founded(documents: &str, started: fn(u8, PeerInfo) -> PeerInfo) -> Self {
         let operator = SigningKey::from_bytes(&[9; 32]);
         let trust = Trust::of_admin(&operator);
-        let first = info(1, "db-1", "db", "a");
+        let first = started(1, info(1, "db-1", "db", "a"));
         let agent = Agent::new(AgentConfig {
             card: first.clone(),
             trust,
@@ -141,14 +156,14 @@ impl Sample {
             votes_under: None,
         }));
         for (place, named, zone) in [(2, "web-1", "a"), (3, "web-2", "b")] {
-            let joined = info(place, named, "web", zone);
+            let joined = started(place, info(place, named, "web", zone));
             sample.commit(
                 1,
                 Record::PeerJoined { token: TokenId(1), peer: joined.clone(), vote: None },
             );
             sample.commit(place, Record::PeerStarted { peer: joined });
         }
-        let source = Source { file: "web.toml".to_owned(), text: DOCUMENTS.to_owned() };
+        let source = Source { file: "web.toml".to_owned(), text: documents.to_owned() };
         let bundle = DocumentStore::default().next_bundle(sample.mesh_id(), vec![source]);
         let bundle = bundle.sign(&sample.operator);
         sample.commit(1, Record::DocumentsApplied { bundle });
@@ -188,7 +203,6 @@ impl Sample {
         sample
     }
 
-    /// The latest incident.
     /// Starts all hosts with this release.
     #[cfg(test)]
     pub(crate) fn upgraded(mut self) -> Self {
@@ -196,13 +210,13 @@ impl Sample {
         for (place, mut peer) in
             (1..).zip(Vec::from_iter(members.map(|(_, one)| one.info().clone())))
         {
-            (peer.generation, peer.run.format) = (2, Format::NEWEST);
-            peer.run.signature = key(place).sign(&peer.signed_start()).to_vec();
-            self.commit(place, Record::PeerStarted { peer });
+            peer.generation = 2;
+            self.commit(place, Record::PeerStarted { peer: of_this_release(place, peer) });
         }
         self
     }
 
+    /// The latest incident.
     pub fn incident(&self) -> IncidentId {
         *self.agent.ledger().incidents().keys().next_back().unwrap()
     }
@@ -355,7 +369,16 @@ impl Sample {
         since: u64,
         details: CheckDetails,
     ) {
-        let state = CheckState {
+        self.report_all(place, since, [(name("web-alive"), (verdict, details))].into());
+    }
+
+    pub fn report_all(
+        &mut self,
+        place: u8,
+        since: u64,
+        all: BTreeMap<Name, (Verdict, CheckDetails)>,
+    ) {
+        let state = |verdict| CheckState {
             verdict,
             since: at(since),
             summary: "no file".to_owned(),
@@ -367,11 +390,11 @@ impl Sample {
         let report = Report {
             peer: peer(place),
             generation: 1,
-            sequence: self.index,
-            checks: BTreeMap::from([(name("web-alive"), state)]),
+            sequence: self.index + self.second,
+            checks: all.iter().map(|(name, it)| (name.clone(), state(it.0))).collect(),
             facts: BTreeMap::from([("kernel".to_owned(), "6.12".to_owned())]),
             details: ReportDetails {
-                checks: [(name("web-alive"), details)].into(),
+                checks: all.into_iter().map(|(name, it)| (name, it.1)).collect(),
                 ..Default::default()
             },
         };

@@ -9,7 +9,7 @@ use crate::{
         id::Name,
         incident_state::IncidentState,
         refusal::Refusal,
-        service_status::ServiceStatus,
+        service_health::ServiceHealth,
         time::{Now, Timestamp},
         verdict::Verdict,
     },
@@ -44,15 +44,16 @@ pub enum Settled {
     No(Name),
 }
 
+/// What the health of one check means for the wait.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Health {
+enum Progress {
     Good,
     Starting,
     Unclear,
     Bad,
 }
 
-impl Health {
+impl Progress {
     /// Whether the check runs early. That must not use up the bad results that it allows a slow service.
     const fn hastens(self, ScheduledCheck { check, .. }: &ScheduledCheck) -> bool {
         match self {
@@ -77,7 +78,7 @@ impl Settling {
     }
 
     /// `None` for a check that doesn't count.
-    fn health_of(&self, tracked: &ScheduledCheck) -> Option<Health> {
+    fn progress_of(&self, tracked: &ScheduledCheck) -> Option<Progress> {
         use Probe::{Alert, Command, Container, Dns, Guard, Http, Mesh, Process, Tcp, Unit};
         let ScheduledCheck { check, details, .. } = tracked;
         let service = details.service.as_str();
@@ -95,20 +96,26 @@ impl Settling {
                     Command(_) | Container(_) | Dns(_) | Http(_) | Process(_) | Tcp(_) | Unit(_)
                 ));
         let Some(state) = &tracked.state else {
-            return is_about_service.then_some(Health::Unclear);
+            return is_about_service.then_some(Progress::Unclear);
         };
         let is_recent = self.began_at?.since(state.since) < CHANGED_WITHIN;
-        match state.verdict {
-            _ if details.is_starting => Some(Health::Starting),
-            Verdict::Fail => (is_about_service || is_recent).then_some(Health::Bad),
-            Verdict::Warn if details.is_stopped() => is_recent.then_some(Health::Bad),
-            _ if !is_about_service || details.is_absent => None,
-            Verdict::Unknown => Some(Health::Unclear),
-            Verdict::Pass if tracked.bad_in_row > 0 => Some(Health::Unclear),
-            Verdict::Warn if details.status == Some(ServiceStatus::Looping) => {
-                Some(Health::Unclear)
+        match ServiceHealth::of(state.verdict, details) {
+            _ if details.is_starting => Some(Progress::Starting),
+            _ if state.verdict == Verdict::Fail => {
+                (is_about_service || is_recent).then_some(Progress::Bad)
             }
-            Verdict::Pass | Verdict::Warn => Some(Health::Good),
+            ServiceHealth::Stopped => is_recent.then_some(Progress::Bad),
+            _ if !is_about_service || details.is_absent => None,
+            ServiceHealth::Works if state.verdict == Verdict::Warn || tracked.bad_in_row == 0 => {
+                Some(Progress::Good)
+            }
+            ServiceHealth::Works
+            | ServiceHealth::Unproven
+            | ServiceHealth::Unknown
+            | ServiceHealth::Starting
+            | ServiceHealth::Confirming
+            | ServiceHealth::Unreachable
+            | ServiceHealth::Down => Some(Progress::Unclear),
         }
     }
 }
@@ -140,14 +147,14 @@ impl Agent {
         settling.began_at.get_or_insert(self.log_now(now));
         let (holds_repairs, left) = (self.holds_repairs(now), self.checks_left_to_a_person());
         let counted =
-            self.checks.tracked.values_mut().filter_map(|it| Some((settling.health_of(it)?, it)));
+            self.checks.tracked.values_mut().filter_map(|it| Some((settling.progress_of(it)?, it)));
         let mut counted = Vec::from_iter(counted);
-        let is_starting = counted.iter().any(|(health, _)| *health == Health::Starting);
+        let is_starting = counted.iter().any(|(progress, _)| *progress == Progress::Starting);
         let (earlier, mut failed) = (std::mem::take(&mut settling.bad_since), Vec::new());
-        for (_, tracked) in counted.iter_mut().filter(|(health, it)| health.hastens(it)) {
+        for (_, tracked) in counted.iter_mut().filter(|(progress, it)| progress.hastens(it)) {
             tracked.repeat_after(RECHECK_EVERY, now.mono);
         }
-        for (_, tracked) in counted.iter().filter(|(health, _)| *health == Health::Bad) {
+        for (_, tracked) in counted.iter().filter(|(progress, _)| *progress == Progress::Bad) {
             let stays_down =
                 (holds_repairs || left.contains(&tracked.check.name)) && tracked.has_dead_service();
             let patience = if stays_down { DOWN_FOR } else { FAILS_FOR };
@@ -164,7 +171,8 @@ impl Agent {
         if let Some(check) = failed.into_iter().next() {
             return Settled::No(check);
         }
-        if let Some((_, tracked)) = counted.iter().find(|(health, _)| *health != Health::Good) {
+        if let Some((_, tracked)) = counted.iter().find(|(progress, _)| *progress != Progress::Good)
+        {
             settling.good_since = None;
             return Settled::NotYet(Some(tracked.check.name.clone()));
         }

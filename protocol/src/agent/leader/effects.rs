@@ -7,7 +7,10 @@ use crate::{
     explain::{cause, subject_of},
     ledger::{incident::Incident, jobs::TroubleKind, shared_check::spec_of_others},
     record::Trigger,
-    types::{report::CheckDetails, service_status::ServiceStatus, verdict::Verdict},
+    types::{
+        report::CheckDetails, service_health::ServiceHealth, service_status::ServiceStatus,
+        verdict::Verdict,
+    },
 };
 
 /// A lock screen shows little more, and the host follows.
@@ -158,7 +161,10 @@ impl AgentContext {
                 it.service == details.service
             }
         }));
-        let serves = |it: &CheckDetails| it.status == Some(ServiceStatus::Serving) && !it.is_absent;
+        let serves = |it: &CheckDetails| {
+            it.status == Some(ServiceStatus::Serving)
+                && ServiceHealth::is_proven_by(Verdict::Pass, it)
+        };
         let all_pass = own.iter().all(|(check, _)| {
             self.view.check(incident.peer, check).is_none_or(|it| it.verdict == Verdict::Pass)
         });

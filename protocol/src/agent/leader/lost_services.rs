@@ -7,7 +7,6 @@ use crate::{
     trigger::description::shortened,
     types::{
         id::{Name, PeerId},
-        service_health::ServiceHealth,
         silence::Silence,
     },
 };
@@ -71,14 +70,10 @@ impl AgentContext {
     }
 
     fn is_serving(&self, peer: PeerId, checks: &BTreeSet<&Name>) -> bool {
-        let known = checks.iter().filter_map(|it| Some((*it, self.view.check(peer, it)?.verdict)));
-        let mut known = known.peekable();
+        let mut known = checks.iter().filter(|it| self.view.check(peer, it).is_some()).peekable();
         known.peek().is_some()
-            && self.view.is_alive(peer) != Some(false)
             && !self.ledger.incidents.is_silent(peer)
             && self.closed_for(peer).next().is_none()
-            && known.all(|(check, verdict)| {
-                ServiceHealth::is_proven_by(verdict, &self.view.details(peer, check))
-            })
+            && known.all(|check| self.is_proven(peer, check))
     }
 }

@@ -7,8 +7,11 @@ mod healing;
 mod host;
 mod looks;
 mod outages;
+mod recordings;
 mod search;
 mod services;
 mod sites;
 mod successors;
 mod traffic;
+
+use crate as watch;

@@ -11,7 +11,13 @@ use super::{
 use maud::{Markup, html};
 use node_api::views::{Health, PeerRow, PeerState, risks::RiskRow};
 use protocol::{
-    agent::leader::outages::leading_incident, explain::why_not::Reason, ledger::incident::Incident,
+    agent::leader::outages::leading_incident,
+    explain::why_not::Reason,
+    ledger::incident::Incident,
+    types::{
+        id::{Name, PeerId},
+        service_health::ServiceHealth,
+    },
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -94,40 +100,42 @@ pub(super) fn calm_state(view: &View<'_>) -> (Mark, String) {
         matches!(host.state, PeerState::AgentDown | PeerState::Unreachable | PeerState::Suspect)
             || (host.state == PeerState::Up && host.health == Health::Failing)
     };
-    match view.status.hosts.iter().filter(is_broken).count() {
-        0 if view.agent.view().confirming().any(|(peer, _)| view.is_up(peer)) => {
-            (Mark::Unreported, "Confirming a failure".to_owned())
+    let broken = view.status.hosts.iter().filter(is_broken).count();
+    let words = match worst_health(view) {
+        _ if broken > 0 => {
+            return (Mark::Unreported, format!("{} not healthy", counted(broken, "host")));
         }
-        0 if has_stopped_service(view) => (Mark::Unreported, "A service is stopped".to_owned()),
-        0 if !view.agent.context().weaknesses(view.at).is_empty() => {
-            (Mark::Unreported, "All hosts work, with less protection".to_owned())
+        Some(ServiceHealth::Down | ServiceHealth::Unreachable) => "A service doesn't work",
+        Some(ServiceHealth::Stopped) => "A service is stopped",
+        Some(ServiceHealth::Confirming) => "Confirming a failure",
+        _ if !view.agent.context().weaknesses(view.at).is_empty() => {
+            "All hosts work, with less protection"
         }
-        0 => (Mark::Good, "No action needed".to_owned()),
-        broken => (Mark::Unreported, format!("{} not healthy", counted(broken, "host"))),
-    }
+        _ => return (Mark::Good, "No action needed".to_owned()),
+    };
+    (Mark::Unreported, words.to_owned())
 }
 
-fn has_stopped_service(view: &View<'_>) -> bool {
-    let mut ailing = view.agent.view().failing_peers();
-    ailing.any(|(peer, _, checks)| {
-        view.ledger.roster().is_running(peer)
-            && checks.iter().any(|check| view.agent.view().details(peer, check).is_stopped())
-    })
+/// The checks of running hosts that don't pass, or whose failure is being confirmed.
+fn ailing_checks<'a>(view: &'a View<'_>) -> impl Iterator<Item = (PeerId, &'a Name)> {
+    let failing = view.agent.view().failing_peers();
+    let failing = failing.filter(|(peer, ..)| view.ledger.roster().is_running(*peer));
+    let failing =
+        failing.flat_map(|(peer, _, checks)| checks.iter().map(move |check| (peer, check)));
+    failing.chain(view.agent.view().confirming().filter(|(peer, _)| view.is_up(*peer)))
+}
+
+fn worst_health(view: &View<'_>) -> Option<ServiceHealth> {
+    ailing_checks(view)
+        .filter_map(|(peer, check)| view.agent.context().health_of(peer, check))
+        .max()
 }
 
 /// The checks that do not pass and have no open incident, with the reason.
 fn unreported(view: &View<'_>) -> Vec<Markup> {
     let covered: BTreeSet<_> =
         view.ledger.open_incidents().flat_map(|one| one.trigger.checks(one.peer)).collect();
-    let failing = view
-        .agent
-        .view()
-        .failing_peers()
-        .filter(|(peer, ..)| view.ledger.roster().is_running(*peer));
-    let checks =
-        failing.flat_map(|(peer, _, checks)| checks.iter().map(move |check| (peer, check)));
-    let confirming = view.agent.view().confirming().filter(|(peer, _)| view.is_up(*peer));
-    let checks = BTreeSet::from_iter(checks.chain(confirming)).into_iter();
+    let checks = BTreeSet::from_iter(ailing_checks(view)).into_iter();
     let rows = checks.filter(|one| !covered.contains(one)).filter_map(|(peer, check)| {
         let (state, host) =
             (view.agent.view().check(peer, check)?, view.ledger.roster().name(peer));
