@@ -114,10 +114,10 @@ impl Told {
         }
         // Only the diagnosis is redacted.
         let kept = Explanation { symptoms: String::new(), ..explanation.clone() };
-        let known = self.explanations.insert(incident, kept);
-        if self.explanations.len() > INCIDENTS_MAX {
+        if self.explanations.len() >= INCIDENTS_MAX && !self.explanations.contains_key(&incident) {
             self.explanations.pop_first();
         }
+        let known = self.explanations.insert(incident, kept);
         known.is_none_or(|known| known.diagnosis != explanation.diagnosis)
     }
 }
@@ -156,6 +156,15 @@ mod tests {
             told(Explanation { undo, is_careful: true, ..found(Basis::Proof, "edit", &[]) }),
         );
         assert_eq!(cause(&watch, FRESH_FOR * 100).as_deref(), Some("edit"));
+    }
+
+    #[test]
+    fn long_incident_gets_its_findings_after_many_later_ones() {
+        let mut told = Told::default();
+        for incident in (2..100).chain([1]) {
+            told.explain(incident, &found(Basis::Proof, "port 8001", &[]), Duration::ZERO);
+        }
+        assert!(told.explanation(1).is_some() && told.explanations.len() == INCIDENTS_MAX);
     }
 
     #[test]

@@ -93,7 +93,6 @@ pub(crate) async fn own(daemon: &Daemon, id: IncidentId) -> Result<Diagnosis, St
     {
         return Ok(cause.limited_to(daemon.agent().ledger().format()));
     }
-    // The investigation may drop the latest findings.
     let at_hand = failing(daemon, id).and_then(|(incident, _)| {
         let latest = daemon.host.facts.services().ask(|it| it.inquiry(incident.trigger.check()?));
         Some((latest?.found, incident))
