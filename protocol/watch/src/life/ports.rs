@@ -45,10 +45,12 @@ impl KnownPorts {
             let is_fixed = |port: &u16| *port < UNPRIVILEGED && !self.moved.contains(port);
             let kept = self.lasting.iter().filter(|port| is_fixed(port) || open.contains(port));
             let kept: BTreeSet<u16> = kept.copied().collect();
-            let has_moved = kept.len() < self.lasting.len() || !self.moved.is_subset(open);
+            // A typo can also replace a port that is too young to count.
+            let has_moved = kept.len() < self.lasting.len()
+                || self.moved.iter().chain(self.new.keys()).any(|port| !open.contains(port));
             self.moved.retain(|port| open.contains(port));
-            self.moved
-                .extend(open.difference(&kept).filter(|port| has_moved && **port < UNPRIVILEGED));
+            let added = open.difference(&kept).filter(|port| !self.new.contains_key(port));
+            self.moved.extend(added.filter(|port| has_moved && **port < UNPRIVILEGED));
             self.lasting = kept;
         }
         self.new.retain(|port, _| open.contains(port));
@@ -102,6 +104,18 @@ mod tests {
         };
         assert!(after_typo(&[443, 8000]).is_empty() && after_typo(&[443, 8080]).is_empty());
         assert_eq!([after_typo(&[8000]), after_typo(&[])], [vec![443], vec![443, 800]]);
+    }
+
+    #[test]
+    fn typo_right_after_the_setup_can_be_undone() {
+        let after_typo = |open: &[u16]| {
+            let mut ports = KnownPorts::default();
+            record(&mut ports, &[80, 443], 0, 0);
+            record(&mut ports, &[81, 443], 10, 15);
+            record(&mut ports, &[81, 443], 10, 60);
+            record(&mut ports, open, 70, 75)
+        };
+        assert_eq!([after_typo(&[80, 443]), after_typo(&[80])], [vec![], vec![443]]);
     }
 
     #[test]
