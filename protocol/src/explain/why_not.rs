@@ -203,8 +203,8 @@ impl Agent {
         match state {
             Some(state) if matches!(state.verdict, Verdict::Warn | Verdict::Fail) => self
                 .part_of_outage(peer, &failure(name, state), at)
-                .unwrap_or_else(|| self.unopened(now, peer, check, state, about)),
-            Some(_) | None => self.well(peer, check, state),
+                .unwrap_or_else(|| self.unopened(now, peer, name, state, about)),
+            Some(_) | None => self.well(peer, (name, check), state),
         }
     }
 
@@ -307,8 +307,13 @@ impl Agent {
     }
 
     /// Explains a check that has no incident and does not warn or fail.
-    fn well(&self, peer: PeerId, check: &Check, state: Option<&CheckState>) -> WhyNot {
-        let (name, called) = (&check.name, self.context.ledger.roster().name(peer));
+    fn well(
+        &self,
+        peer: PeerId,
+        (name, check): (&Name, &Check),
+        state: Option<&CheckState>,
+    ) -> WhyNot {
+        let called = self.context.ledger.roster().name(peer);
         let needed = check.runs_to_fail();
         // Only the peer itself counts its consecutive failures.
         let failed = if peer == self.context.info.id { self.checks.bad_in_row(name) } else { 0 };
@@ -355,17 +360,11 @@ impl Agent {
         &self,
         now: Now,
         peer: PeerId,
-        check: &Check,
+        name: &Name,
         state: &CheckState,
         latest: Option<&Incident>,
     ) -> WhyNot {
-        let name = &check.name;
-        let trigger = Trigger::Check {
-            check: name.clone(),
-            verdict: state.verdict,
-            since: state.since,
-            summary: state.summary.clone(),
-        };
+        let trigger = failure(name, state);
         let labels = self.context.ledger.roster().member(peer).map(|member| &member.labels);
         if let Some(ladder) = self.context.ledger.documents().ladders().find(|ladder| {
             ladder.level_of(name).is_some() && labels.is_some_and(|of| ladder.selector.fits(of))

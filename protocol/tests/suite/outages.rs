@@ -90,6 +90,21 @@ fn outage_has_one_question_and_ends_with_its_last_check() {
 }
 
 #[test]
+fn explanation_of_a_site_knows_its_confirmation_and_its_closed_incident() {
+    let (mut driver, site) = (mesh(DOCUMENTS, Effect::Fails), Name::parse_derived(SITE).unwrap());
+    let why = |driver: &Driver| driver.hosts[&1].agent.why_not(driver.clock(1), &site, id(2)).text;
+    set(&mut driver, SITE, Serving).is_confirming = true;
+    driver.pass(15_000);
+    assert!(why(&driver).contains("have to confirm that"), "{}", why(&driver));
+    set(&mut driver, SITE, AnswersWrongly).can_undo = true;
+    driver.pass(90_000);
+    let incident = driver.incident().id;
+    order(&mut driver, Action::Close { incident, reason: "known".to_owned() });
+    driver.pass(2_000);
+    assert!(why(&driver).contains("has to pass once before the next"), "{}", why(&driver));
+}
+
+#[test]
 fn failure_that_outlasts_the_repair_gets_an_incident_and_no_all_clear() {
     let mut driver = mesh(DOCUMENTS, Effect::Fails);
     for (check, status) in [(APP, CannotStart), (SITE, AnswersWrongly), (APP, Serving)] {
