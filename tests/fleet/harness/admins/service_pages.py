@@ -29,6 +29,16 @@ def shown(host, *words):
     return json.loads(host.run(f"hearten status {' '.join(words)} --json"))
 
 
+def sign_in(browser, host):
+    """Returns the address of the pages."""
+    host.run("hearten operator invite anna --phone >link 2>&1 </dev/null &")
+    link = wait_for("the link", lambda: re.search(r"https://\S+#\S+", host.run("cat link")))[0]
+    browser.open(link)
+    browser.press("main > form button")
+    expect(lambda: "You are signed in" in browser.text(), browser.text, 30)
+    return link.split("/sign-in")[0]
+
+
 def check_log(text):
     if PASSWORD in text or "203.0.113.9" in text:
         raise Harm(f"the log shows a password or a visitor: {text}")
@@ -76,9 +86,6 @@ def pages_on_a_phone(scene, admin, *others):
         application(hosts[place % 3], name, "exec sleep infinity", "Restart=on-failure")
     till(admin)
     protect(scene, hosts)
-    admin.run("hearten operator invite anna --phone >link 2>&1 </dev/null &")
-    link = wait_for("the link", lambda: re.search(r"https://\S+#\S+", admin.run("cat link")))[0]
-    site = link.split("/sign-in")[0]
     others[0].run("systemctl disable -q mailer; systemctl kill -s KILL nginx")
     expect(lambda: admin.api("status").get("risks"), lambda: "no risk", 420)
 
@@ -97,9 +104,7 @@ def pages_on_a_phone(scene, admin, *others):
                 Path(folder, f"{name}-{width}.png").write_bytes(browser.picture())
 
     with Browser() as browser:
-        browser.open(link)
-        browser.press("main > form button")
-        expect(lambda: "You are signed in" in browser.text(), browser.text, 30)
+        site = sign_in(browser, admin)
         look("overview", "/", "system services, all healthy")
         look("search", "/?q=mail", "mailer-worker")
         look("service", "/services?name=nginx&host=web-2", "Depends on")
@@ -117,3 +122,51 @@ def pages_on_a_phone(scene, admin, *others):
     if count < 30 or heights["overview", PHONE[0]] > 2 * PHONE[1]:
         raise Missed(f"{count} services: {heights}")
     return f"{count} services take {heights['overview', PHONE[0]]} pixels. {scene.messages()}"
+
+
+@situation(hosts=THREE, on_request=True, packages=["chromium-driver"], seconds=420)
+def outages_on_all_pages(scene, admin, edited, dying):
+    """Follows a bad edit, its closed incident, a failed job and a dead host through the pages. None of them looks healthy,
+    and each incident that asks for an approval offers it. $HEARTEN_SCREENSHOTS gets the picture and the text of each page."""
+    protect(scene, [admin, edited, dying])
+
+    def read(stage, path):
+        browser.open(site + path)
+        text = expect(lambda: "Served by" in (text := browser.text()) and "Asking its host" not in text and text, browser.text, 30)
+        if folder := os.environ.get("HEARTEN_SCREENSHOTS"):
+            name = Path(folder, stage + re.sub(r"\W+", "-", path))
+            browser.resize(1280, browser.resize(1280, 800))
+            name.with_suffix(".png").write_bytes(browser.picture())
+            name.with_suffix(".txt").write_text(text)
+        return text
+
+    def walk(stage, host, **expected):
+        incidents = [f"/incidents/{one}" for one in set(re.findall(r"INC-\d+", admin.run("hearten incident list")))]
+        paths = {"overview": "/", "services": "/services", "site": f"/services?name=localhost&host={host.name}", "checks": "/checks",
+                 "server": f"/services?name=nginx&host={host.name}", "hosts": "/hosts", "host": f"/hosts/{host.name}", "jobs": "/jobs",
+                 "history": "/incidents", **{path: path for path in incidents}}
+        for name, path in paths.items():
+            text = read(stage, path)
+            offers = browser.run("return !!document.querySelector('details.approve')")
+            if "No action needed" in text or not re.search(expected.get(name, ""), text):
+                raise Missed(f"{stage}: {path} says: {text}")
+            if path in incidents and re.search("waits for approval|Approve “.*”[?]", text) and not offers:
+                raise Missed(f"{stage}: {path} asks for an approval that it doesn't offer: {text}")
+
+    with Browser() as browser:
+        site = sign_in(browser, admin)
+        edited.run(f"sed -i s/8080/8081/ {SITE}; systemctl reload nginx")
+        incident = re.search(r"INC-\d+", expect(lambda: scene.problems("8081"), scene.messages)[0])[0]
+        walk("edit", edited, overview="needs action", site="answers-wrongly|is down", server="Outages\\s+1")
+        admin.run(f"hearten incident close {incident} --reason known")
+        expect(lambda: not admin.api("status")["incidents"]["open"], scene.messages)
+        walk("closed", edited, site="answers-wrongly|is down", **{f"/incidents/{incident}": "8081"})
+        edited.run(f"sed -i s/8081/8080/ {SITE}; systemctl reload nginx")
+        put(admin, "/root/job.toml", "[[check]]", "name = 'backup'", "job = 'backup'", "cron = '30 2 * * *'", "grace = '1h'")
+        admin.run("hearten apply /root/job.toml; hearten job run backup -- echo copied; hearten job run backup -- sh -c 'echo no tape; exit 3' || true")
+        expect(lambda: scene.problems("backup"), scene.messages)
+        walk("job", admin, jobs="failed")
+        dying.power_off()
+        expect(lambda: scene.problems(f"{dying.name}: the host is unreachable"), scene.messages)
+        walk("dead", dying, site="unreachable", server="unreachable")
+    return scene.messages()
