@@ -17,8 +17,8 @@ mod live;
 mod metrics;
 pub mod pages;
 pub mod phones;
-#[cfg(test)]
-mod recorded_outages;
 mod resource;
 pub mod routes;
+#[cfg(test)]
+mod tests;
 pub mod traces;
