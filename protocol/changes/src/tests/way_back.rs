@@ -126,6 +126,21 @@ fn edit_that_no_one_has_loaded_is_not_loaded_by_the_undo() {
 }
 
 #[test]
+fn undo_starts_no_service_whose_volume_has_moved_too() {
+    let with = |line: &str| {
+        let mut server = Server::restarted();
+        server.write(MAIN, "Volume=/srv/shop:/data\nNice=1", 50);
+        server.write(SITE, "lisen 80;\nproxy_pass http://127.0.0.1:9000;", 9_980);
+        server.write(MAIN, line, 9_990);
+        server.logs(0, TYPO);
+        server
+    };
+    assert_eq!(with("Volume=/srv/shop:/data\nNice=2").undone(), [SITE]);
+    with("Volume=/srv/shop:/daata\nNice=1")
+        .assert_leaves("it would also load the edit of /etc/nginx/nginx.conf");
+}
+
+#[test]
 fn edit_after_the_failure_has_not_caused_it() {
     let mut server = Server::restarted();
     server.involved[0].loaded_at = at(10_100);
