@@ -15,6 +15,7 @@ const FIRST_RESULTS_WITHIN: Duration = Duration::from_secs(90);
 pub(crate) struct ChangeEvidence {
     pub(crate) basis: Basis,
     pub(crate) has_differences: bool,
+    pub(crate) has_looped: bool,
     /// A step has begun the latest run, and that run has never served.
     pub(crate) was_begun_in_vain: bool,
 }
@@ -22,7 +23,7 @@ pub(crate) struct ChangeEvidence {
 /// Rules out the start of a service that its own change has broken. Returns whether one result is then enough.
 pub(crate) fn fit_repair(
     details: &mut CheckDetails,
-    ChangeEvidence { basis, has_differences, was_begun_in_vain }: ChangeEvidence,
+    ChangeEvidence { basis, has_differences, has_looped, was_begun_in_vain }: ChangeEvidence,
 ) -> bool {
     let is_own =
         matches!(&details.shared_cause, Some(SharedCause::Service(it)) if *it == details.service);
@@ -31,7 +32,7 @@ pub(crate) fn fit_repair(
     // A database is not started again, so `has_failed_start` says nothing about it.
     let starts_fail = loops
         || details.has_failed_start
-        || (is(ServiceStatus::Crashed) && was_begun_in_vain)
+        || (is(ServiceStatus::Crashed) && (was_begun_in_vain || has_looped))
         || (is(ServiceStatus::CannotStart) && (was_begun_in_vain || basis == Basis::Proof));
     details.is_broken_by_change =
         starts_fail && is_own && has_differences && basis > Basis::Nothing;

@@ -82,7 +82,7 @@ pub(crate) struct Cause {
 
 #[derive(Debug, Default)]
 pub(crate) struct Latest {
-    /// The health in its latest sample, or the one that has replaced its result.
+    /// The health in its latest sample. Two runs of a check can overlap, so no result may clear it.
     pub(crate) sampled: Option<(Health, Finding)>,
     /// Its unit has failed, and has not been active since.
     pub(crate) has_failed: bool,

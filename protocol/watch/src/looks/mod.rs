@@ -78,7 +78,7 @@ impl Watch {
     pub(crate) fn look(&mut self, asker: Asker<'_>, look: Look) -> Option<Finding> {
         Some(match look {
             Look::UnitStatus(status) => self.unit_status(asker, &status),
-            Look::Bound { has_peers, probe } => self.bound(asker, has_peers, probe)?,
+            Look::Bound { has_peers, probe } => self.bound(asker, has_peers, probe),
             Look::UnitServes { probed, asks_manager } => {
                 self.unit_serves(asker, probed, asks_manager)
             }

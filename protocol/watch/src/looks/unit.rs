@@ -55,20 +55,22 @@ impl Watch {
         Asker { check, id, now }: Asker<'_>,
         has_peers: bool,
         probe: Option<(String, Finding)>,
-    ) -> Option<Finding> {
-        let (health, mut passive) = self.latest_of(check, now).sampled.clone()?;
+    ) -> Finding {
+        let Some((health, mut passive)) = self.latest_of(check, now).sampled.clone() else {
+            return Finding::new(Verdict::Unknown, format!("the ports of {} are unknown", id.name));
+        };
         // Its clients or servers may have woken it up so far.
         if has_peers && health.effect() == Some(Effect::Asleep) {
             passive = of_ports(&Health::Works("runs".to_owned()), &id.name, false);
         }
-        let Some((address, probed)) = probe else { return Some(passive) };
+        let Some((address, probed)) = probe else { return passive };
         let key = format!("{} {address}", check.base());
         if probed.verdict == Verdict::Pass {
             self.change_history(id, now, |it| it.expected.record_pass(&key));
         }
         passive.summary +=
             &format!("; its probe has never passed, and doesn't count: {}", probed.summary);
-        Some(if self.history(id).expected.has_passed(&key) { probed } else { passive })
+        if self.history(id).expected.has_passed(&key) { probed } else { passive }
     }
 
     pub(super) fn unit_serves(

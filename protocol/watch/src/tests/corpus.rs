@@ -48,11 +48,7 @@ impl Recording {
             }
             let (count, mut input) = (replay.outcomes.len(), recorded.clone());
             let is_passed_on = pass_on(&mut input, &mut latest);
-            let given = if let Input::Checked { result, .. } = &input {
-                Some(result.finding.verdict)
-            } else {
-                None
-            };
+            let mut reported = None;
             for output in watch.handle(now, input) {
                 match (output, recorded) {
                     (Output::Store, _) if Some(count) <= killed_after => {
@@ -64,20 +60,19 @@ impl Recording {
                     ) => {
                         latest.insert(check.clone(), *it);
                     }
+                    (Output::Finding(it), _) => reported = Some(it.verdict),
                     (Output::Act(act), Input::Wished { id, .. }) => {
                         replay.acts.push((id.clone(), act))
                     }
                     _ => {}
                 }
             }
-            let (Input::Checked { check, result }, Some(given)) = (recorded, given) else {
-                continue;
-            };
-            let held = watch.checks.0[check].latest.sampled.as_ref();
+            let Input::Checked { check, result } = recorded else { continue };
+            let pending = watch.checks.0[check].latest.pending.as_ref();
             replay.outcomes.push(Outcome {
                 at: *at,
                 check,
-                verdict: held.map_or(given, |it| it.1.verdict),
+                verdict: reported.or(pending.map(|it| it.finding.verdict)).unwrap(),
                 is_from_sample: is_passed_on
                     && matches!(
                         result.kind,

@@ -7,6 +7,7 @@ use crate::{
 };
 use protocol_changes::Diagnosis;
 use protocol_types::{
+    health_report::Observation,
     id::Name,
     report::SharedCause,
     service_status::ServiceStatus,
@@ -59,10 +60,24 @@ impl Host {
         if self.outputs.contains(&Output::Store) {
             self.stored = serde_json::to_string(&self.watch).unwrap();
         }
-        let (Input::Sampled { check, .. } | Input::Checked { check, .. }) = input else {
-            return None;
-        };
-        Some(self.watch.checks.0[check].latest.sampled.clone()?.0)
+        if let Input::Sampled { check, .. } = input {
+            return Some(self.watch.checks.0[check].latest.sampled.clone()?.0);
+        }
+        let Input::Checked { check, result } = input else { return None };
+        let pending = self.watch.checks.0[check].latest.pending.as_ref();
+        let found = self.finding().or(pending.map(|it| &it.finding))?;
+        let text = found.summary.clone();
+        (found.verdict != result.finding.verdict).then(|| match found.verdict {
+            Verdict::Fail => Health::Fails(Fault { text, effect: Effect::Loss }),
+            _ if found.observation == Some(Observation::Starting) => Health::Waits(text),
+            Verdict::Pass | Verdict::Warn | Verdict::Unknown => Health::Unclear(text),
+        })
+    }
+
+    pub(super) fn finding(&self) -> Option<&Finding> {
+        self.outputs
+            .iter()
+            .find_map(|it| if let Output::Finding(it) = it { Some(&**it) } else { None })
     }
 
     pub(super) fn explain(&mut self, check: &str, cause: Cause) {

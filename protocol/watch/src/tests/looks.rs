@@ -7,7 +7,8 @@ use crate::{
     looks::{ContainerState, ContainerStatus, Look, LostNetwork},
     *,
 };
-use protocol_types::verdict::Verdict;
+use protocol_changes::{Basis, Diagnosis};
+use protocol_types::{report::SharedCause, service_status::ServiceStatus, verdict::Verdict};
 use std::time::Duration;
 
 fn with_container(engine: &str, host: &mut Host) -> ServiceId {
@@ -24,6 +25,44 @@ fn with_container(engine: &str, host: &mut Host) -> ServiceId {
     host.tell(&Input::Lived { id: id.clone(), life });
     host.pass(600);
     id
+}
+
+/// An undo runs the checks too.
+#[test]
+fn result_of_one_run_leaves_the_sample_of_another_one() {
+    let (mut host, check, id) = (Host::new(), name("nginx:app"), ServiceId::unit("app"));
+    let sample = Sample::Ports(PortSample { open: [80].into(), ..PortSample::default() });
+    host.tell(&Input::Sampled { check: check.clone(), id: id.clone(), sample });
+    host.check(("nginx:app", CheckKind::Probe, "app"), ServiceStatus::Serving);
+    host.tell(&Input::Looked {
+        check,
+        id,
+        look: Look::Bound { has_peers: false, probe: None }.into(),
+    });
+    assert_eq!(host.finding().unwrap().summary, "app listens on 80");
+}
+
+#[test]
+fn change_rules_out_a_start_after_the_manager_has_given_up() {
+    let is_ruled_out = |restarts| {
+        let (mut host, check) = (Host::new(), name("units:app"));
+        for restarts in 0..=restarts {
+            host.pass(1);
+            let run = ServiceRun { id: format!("{restarts}"), started: host.now.mono, restarts };
+            host.watch
+                .change_history(&"app".into(), host.now, |it| it.record(run, 0, host.now.mono));
+        }
+        host.check(("units:app", CheckKind::State, "app"), ServiceStatus::Crashed);
+        let found = Box::new(Explanation {
+            basis: Basis::Proof,
+            shared_cause: Some(SharedCause::Service("app".to_owned())),
+            diagnosis: Diagnosis { differences: vec![Default::default()], ..Diagnosis::default() },
+            ..Explanation::default()
+        });
+        host.tell(&Input::Searched { check, outcome: Searched::Found { found, was_slow: false } });
+        host.finding().is_some_and(|it| it.details.is_broken_by_change)
+    };
+    assert!(is_ruled_out(5) && !is_ruled_out(0));
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use super::Watch;
 use crate::{
     Act, Ask, CheckKind, CheckResult, Explanation, Finding, Inquiry, Output, Searched,
+    life::CrashLoop,
     repair::{ChangeEvidence, fit_repair, fit_restart},
     results::Cause,
 };
@@ -44,6 +45,12 @@ impl Watch {
         cured.map(|(name, _)| name.clone()).collect()
     }
 
+    /// Whether its manager has just restarted it again and again. It may have given up since.
+    fn has_looped(&self, name: &str, now: Duration) -> bool {
+        self.named(name)
+            .any(|(_, it)| matches!(it.life.crash_loop(now), Some(CrashLoop::Continues { .. })))
+    }
+
     pub(super) fn checked(
         &mut self,
         check: &Name,
@@ -62,13 +69,14 @@ impl Watch {
             let subject = format!("{prefix}{}", check.item().unwrap_or(&name));
             result.finding = Finding::of_health(held, &subject, &name);
         }
-        self.latest_of(check, now).sampled = held.map(|it| (it, result.finding.clone()));
         let mut outputs = Vec::from_iter(self.count_crashes(&mut result, now).map(Output::Act));
         let (Finding { verdict, details, .. }, mesh) = (&mut result.finding, &result.mesh);
+        let has_looped = self.has_looped(&name, now.mono);
         // The start after a crash must not wait.
         let is_new_crash = details.status == Some(ServiceStatus::Crashed)
             && !(details.has_failed_start && mesh.is_reported)
-            && !mesh.has_attempts;
+            && !mesh.has_attempts
+            && !has_looped;
         let needs_cause = *verdict == Verdict::Fail && !is_new_crash;
         if let Some(files) = self.files_of(&name) {
             details.used_servers = files.servers();
@@ -174,6 +182,7 @@ impl Watch {
             let evidence = ChangeEvidence {
                 basis: found.basis,
                 has_differences: !found.diagnosis.differences.is_empty(),
+                has_looped: self.has_looped(&details.service, now.mono),
                 was_begun_in_vain: self
                     .named(&details.service)
                     .any(|(_, it)| it.life.was_begun_in_vain()),
