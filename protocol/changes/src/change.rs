@@ -251,14 +251,6 @@ impl Change {
             || self.texts.as_ref().is_none_or(|[a, b]| code(a) != code(b))
     }
 
-    /// Whether it has changed or removed a line of a unit or a Quadlet that says where the data is.
-    pub(crate) fn moves_data(&self) -> bool {
-        let keys = ["Volume", "Mount", "BindPaths", "StateDirectory"];
-        self.removed
-            .iter()
-            .any(|it| it.split_once('=').is_some_and(|it| keys.contains(&it.0.trim())))
-    }
-
     /// Whether one of its versions is a link to a file of this name.
     pub(crate) fn is_link_to(&self, path: &str) -> bool {
         let mut links = self.before.iter().chain(&self.after).filter(|it| it.kind == Kind::Link);

@@ -136,11 +136,8 @@ impl Failure<'_> {
         let best = ranked.first().map(|one| one.link);
         let has_quote = focus.is_some_and(|place| self.involved[place].quote.is_some());
         let is_named = best == Some(Link::InError) || (best == Some(Link::InLog) && !has_quote);
-        let is_untried = |one: &&Ranked| one.link >= Link::Loaded && !one.has_worked;
-        let moved = ranked.iter().filter(is_untried).filter(|one| one.change.moves_data());
-        let moved = moved.map(|one| one.change.name()).collect();
         ranked.retain(|one| !is_named || Some(one.link) == best);
-        let way_back = self.way_back(&ranked, is_named, planner).unless_it_loads(moved);
+        let way_back = self.unless_data_has_moved(self.way_back(&ranked, is_named, planner));
         let undo = way_back.undo();
         let is_undone = |one: &Ranked| {
             let path = match &one.change.subject {

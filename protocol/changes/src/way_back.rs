@@ -78,19 +78,6 @@ impl WayBack {
         Self::Left(path_of(one), if is_file { Objection::OtherCause } else { Objection::OfHost })
     }
 
-    /// `moved` are the edits that have moved the data of a service. With one of them, it could start without that data.
-    pub(crate) fn unless_it_loads(mut self, moved: Vec<String>) -> Self {
-        let undo = self.undo();
-        for path in moved {
-            if let Some(one) = undo.first().filter(|_| undo.iter().all(|it| it.path != path)) {
-                return Self::Left(one.path.clone(), Objection::OtherEdit(path));
-            } else if let Self::Offered(offer) = &mut self {
-                offer.first.take_if(|it| *it != path);
-            }
-        }
-        self
-    }
-
     /// The part that is tried alone, before the others.
     pub(crate) fn first(&self) -> Option<&String> {
         match self {

@@ -127,17 +127,20 @@ fn edit_that_no_one_has_loaded_is_not_loaded_by_the_undo() {
 
 #[test]
 fn undo_starts_no_service_whose_volume_has_moved_too() {
-    let with = |line: &str| {
+    const QUADLET: &str = "/etc/containers/systemd/nginx.container";
+    let with = |text: &str, second| {
         let mut server = Server::restarted();
-        server.write(MAIN, "Volume=/srv/shop:/data\nNice=1", 50);
+        server.write(QUADLET, "Volume=/srv/shop:/data\nVolume=/etc/shop:/conf:ro", 1);
+        server.write(QUADLET, text, second);
         server.write(SITE, "lisen 80;\nproxy_pass http://127.0.0.1:9000;", 9_980);
-        server.write(MAIN, line, 9_990);
         server.logs(0, TYPO);
         server
     };
-    assert_eq!(with("Volume=/srv/shop:/data\nNice=2").undone(), [SITE]);
-    with("Volume=/srv/shop:/daata\nNice=1")
-        .assert_leaves("it would also load the edit of /etc/nginx/nginx.conf");
+    let moved = "Volume=/srv/shop:/daata\nVolume=/etc/shop:/conf:ro";
+    with(moved, 9_990).assert_leaves(&format!("it would also load the edit of {QUADLET}"));
+    // It has worked with that volume, or only its settings have moved.
+    assert_eq!(with(moved, 50).undone(), [SITE]);
+    assert_eq!(with("Volume=/srv/shop:/data\nVolume=/etc/shop:/c:ro", 9_990).undone(), [SITE]);
 }
 
 #[test]
