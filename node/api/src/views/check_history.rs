@@ -127,11 +127,9 @@ pub fn ailing_checks(agent: &Agent) -> BTreeMap<Name, (Verdict, usize)> {
             count(&check.name, hosts.verdict());
         }
     }
-    let jobs = ledger.whole().into_iter().flat_map(|it| it.job_store().jobs());
-    for job in jobs.filter(|it| it.trouble.is_some()) {
-        let checks = super::job_row(agent, job, ledger.last_at()).checks;
-        for check in checks.iter().filter_map(|it| Name::parse(it.as_str()).ok()) {
-            count(&check, Verdict::Fail);
+    for job in ledger.whole().into_iter().flat_map(|it| it.job_store().troubled()) {
+        for check in ledger.documents().checks().filter(|it| job.is_watched_by(it)) {
+            count(&check.name, Verdict::Fail);
         }
     }
     all

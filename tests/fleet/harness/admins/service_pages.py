@@ -165,7 +165,7 @@ def outages_on_all_pages(scene, admin, edited, dying):
         put(admin, "/root/job.toml", "[[check]]", "name = 'backup'", "job = 'backup'", "cron = '30 2 * * *'", "grace = '1h'")
         admin.run("hearten apply /root/job.toml; hearten job run backup -- echo copied; hearten job run backup -- sh -c 'echo no tape; exit 3' || true")
         expect(lambda: scene.problems("backup"), scene.messages)
-        walk("job", admin, jobs="failed")
+        walk("job", admin, jobs="failed", checks=r"backup\s+job\s+\d+\s+1")
         dying.power_off()
         expect(lambda: scene.problems(f"{dying.name}: the host is unreachable"), scene.messages)
         walk("dead", dying, site="unreachable", server="unreachable")

@@ -107,6 +107,22 @@ fn drill_page_has_the_warnings_of_the_command() {
 }
 
 #[test]
+fn list_of_checks_shows_a_failed_job() {
+    use protocol::{
+        record::Record,
+        types::job::{JobEvent, JobRef, Ping, Signal},
+    };
+    let mut sample =
+        Sample::with_documents("[[check]]\nname = 'backup'\njob = 'backup'\ncron = '30 2 * * *'");
+    for (signal, mark) in [(Signal::Success, "well"), (Signal::Fail(Some(3)), "gone")] {
+        let (job, at) = (JobRef::Name("backup".to_owned()), sample.now().wall);
+        let words = vec![JobEvent::Ping(Ping { job, at, signal, run: None, body: String::new() })];
+        sample.try_commit(1, Record::JobEventsReceived { words, nonce: None }).unwrap();
+        shows(&sample, "/checks", &format!("{mark}\"></i><a href=\"/checks/backup"));
+    }
+}
+
+#[test]
 fn results_of_a_silent_host_are_not_green() {
     let (mut sample, green) = (Sample::quiet(), "well\"></i><a href=\"/checks/web-alive");
     sample.report(2, Verdict::Pass, 20);
