@@ -3,7 +3,7 @@
 use crate::{
     change::Change,
     ranking::Failure,
-    service::{Role, Service},
+    service::{Role, Service, is_quadlet_of},
     version::Subject,
     way_back::{Objection, WayBack},
 };
@@ -20,9 +20,7 @@ fn defines(subject: &Subject, name: &str, service: &Service) -> bool {
     match subject {
         Subject::Container(container) => container == name,
         Subject::File(path) => {
-            let quadlet = name.strip_suffix(".service").map(|it| format!("/{it}.container"));
-            service.role_of(path) == Some(Role::Unit)
-                || quadlet.is_some_and(|it| path.ends_with(&it))
+            service.role_of(path) == Some(Role::Unit) || is_quadlet_of(path, name)
         }
         Subject::Firewall | Subject::Mounts | Subject::Packages => false,
     }

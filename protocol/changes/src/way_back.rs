@@ -13,7 +13,7 @@ use crate::{
     pointers::is_read_by_all,
     ranking::{Failure, ServiceNow},
     redaction::Privacy,
-    service::{Services, is_below},
+    service::{Services, is_below, is_quadlet_of},
     suspects::{Link, ONE_CHANGE_WITHIN, Ranked},
     version::{Kind, Subject},
     writers::{is_known_setting, is_written},
@@ -483,7 +483,7 @@ pub fn other_edit(
 ) -> Option<String> {
     involved.iter().find_map(|now| {
         let service = services.get(&now.name)?;
-        let loads = |path: &str| !service.only_accesses(path);
+        let loads = |path: &str| !service.only_accesses(path) || is_quadlet_of(path, &now.name);
         let is_restored = undo.iter().any(|one| match one.kind() {
             Some(Kind::Image) => one.path == now.name,
             Some(Kind::Package) => host.is_package_of(&one.path, service),

@@ -144,6 +144,22 @@ fn undo_starts_no_service_whose_volume_has_moved_too() {
 }
 
 #[test]
+fn quadlet_that_was_edited_after_the_question_stops_the_undo() {
+    const QUADLET: &str = "/etc/containers/systemd/nginx.container";
+    let mut server = Server::restarted();
+    server.write(QUADLET, "Volume=/srv/shop:/data", 1);
+    server.write(SITE, "lisen 80;\nproxy_pass http://127.0.0.1:9000;", 9_990);
+    server.logs(0, TYPO);
+    let undo = server.findings().undo;
+    let other = |server: &Server| {
+        server.failure(|it| other_edit((it.history, it.services, it.host), it.involved, &undo))
+    };
+    assert_eq!((undo.len(), other(&server)), (1, None));
+    server.write(QUADLET, "Volume=/srv/shop:/daata", 10_005);
+    assert_eq!(other(&server).as_deref(), Some(QUADLET));
+}
+
+#[test]
 fn edit_after_the_failure_has_not_caused_it() {
     let mut server = Server::restarted();
     server.involved[0].loaded_at = at(10_100);
