@@ -51,12 +51,13 @@ fn found(lab: &Lab) -> Result<Vec<String>> {
 /// also have been detected.
 fn control(lab: &mut Lab, host: usize) -> Result<()> {
     let name = lab[host].name.clone();
+    let earlier = lab.incidents(0)?;
+    let is_new = |i: &Value| i["host"] == *name && earlier.iter().all(|old| old["id"] != i["id"]);
     lab.hosts[host].kill()?;
-    let about =
-        |i: &Value| i["host"] == *name && !i["attempts"].as_array().is_none_or(Vec::is_empty);
+    let about = |i: &Value| is_new(i) && !i["attempts"].as_array().is_none_or(Vec::is_empty);
     lab.incident(0, "the killed one is found", about)?;
     lab.hosts[host].start()?;
-    let over = |i: &Value| i["host"] == *name && i["state"] == "resolved";
+    let over = |i: &Value| is_new(i) && i["state"] == "resolved";
     lab.incident(0, "it is over", over).map(drop)
 }
 
