@@ -132,7 +132,7 @@ pub(crate) fn is_below(path: &str, folder: &str) -> bool {
     path.strip_prefix(folder).is_some_and(|rest| rest.starts_with('/'))
 }
 
-/// systemd generates the unit from this file, so it is none of the roots of the service.
+/// Whether systemd generates this unit from that file. The record of a service doesn't list it.
 pub(crate) fn is_quadlet_of(path: &str, unit: &str) -> bool {
     let name = path.strip_suffix(".container").and_then(|it| it.rsplit('/').next());
     name.is_some() && name == unit.strip_suffix(".service")
