@@ -9,6 +9,7 @@
 //! - [`types`]: ids, time, members, outcomes, refusals. [`codec`] turns them into bytes, and [`text`]
 //!   reads text as people save it.
 //! - [`anomaly`]: statistical models, for learned deadlines and unusual values.
+//! - [`story`]: the facts of an outage, and their wording.
 //! - [`document`]: the checks, runbooks and settings that operators write in TOML.
 //! - [`record`]: the entries of the Raft log, and the commands that operators sign. [`trigger`] says
 //!   what follows from the cause of an incident.
@@ -38,5 +39,6 @@ pub use protocol_formats as formats;
 pub use protocol_ledger as ledger;
 pub use protocol_records as record;
 pub use protocol_records::trigger;
+pub use protocol_story as story;
 pub use protocol_types as types;
 pub use protocol_types::{codec, fault_injection, text};

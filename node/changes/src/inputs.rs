@@ -238,7 +238,10 @@ mod replay {
                 hosts: &Default::default(),
             };
             let findings = failure.findings();
-            let (cause, hint) = (&findings.diagnosis.cause, &findings.diagnosis.hint);
+            let (cause, hint) = (
+                &findings.diagnosis.findings.cause_text(),
+                &findings.diagnosis.findings.hint_text(),
+            );
             let parts = [cause, &self.summary, hint].into_iter().filter(|it| !it.is_empty());
             let text = Vec::from_iter(parts.map(String::as_str)).join(". ");
             let text = format!("check \"{}\" fails: {text}", self.check);

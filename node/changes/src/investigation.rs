@@ -187,7 +187,6 @@ impl Investigation {
                     .collect(),
                 basis: findings.basis,
                 hidden_at: findings.hidden_at,
-                symptoms: findings.symptoms,
                 times: (self.passed_at, self.failed_at),
                 diagnosis: findings.diagnosis,
                 undo: findings.undo,

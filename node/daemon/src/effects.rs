@@ -131,7 +131,8 @@ async fn result_of(daemon: &Arc<Daemon>, output: Output) -> Option<Input> {
                 choosing,
                 crate::notifications::causes::add_to_message(daemon, &notifier, &mut message)
             );
-            url.iter().for_each(|url| message.render_with_link(url, &notifier));
+            url.iter().for_each(|url| message.link_to(url, &notifier));
+            daemon.agent().keep_story(&message);
             let (incident, notice) = (message.incident, message.notice);
             let result =
                 Box::pin(crate::notifications::couriers::send(daemon, &notifier, &message)).await;

@@ -72,14 +72,14 @@ pub(super) fn incident(IncidentView { row, evidence, timeline, .. }: &IncidentVi
 }
 
 pub(super) fn explanation(
-    ExplanationView { id, state, cause, sentences, account, .. }: &ExplanationView,
+    ExplanationView { id, state, effect, cause, sentences, account, .. }: &ExplanationView,
 ) -> String {
     let width = format::terminal_width();
     let told = if account.is_empty() { sentences } else { account };
     let lines = told.iter().map(|one| sentence(one.at, &age::with_local_times(&one.text), width));
     let lines: String = lines.collect();
     let cause = cause.as_ref().map(|cause| super::changes::cause(*id, cause)).unwrap_or_default();
-    format!("{id} is {state}\n\n{cause}{lines}")
+    format!("{id} is {state}\n{}\n{cause}{lines}", table::flowed(effect, "", 2, width))
 }
 
 /// `hearten explain`

@@ -9,6 +9,7 @@ use crate::{
     touch::{Author, Touch, TouchKind},
     version::{Kind, State, Subject},
 };
+use protocol_story::ChangeKind;
 use protocol_types::{
     text::counted,
     text_order::reorders_text,
@@ -268,8 +269,8 @@ impl Change {
         Some(Undo { path, good: self.before.clone(), replaced: self.after.clone() })
     }
 
-    /// Such as ` 3m before, by the user anna`.
-    pub(crate) fn time_and_author(&self, failed_at: Timestamp) -> String {
+    /// Such as `3m before`.
+    pub(crate) fn time(&self, failed_at: Timestamp) -> Option<String> {
         let (span, side) = if self.at <= failed_at {
             (failed_at.since(self.at), "before")
         } else {
@@ -279,8 +280,7 @@ impl Change {
         let span = format_span(Duration::from_secs((span.as_secs() / unit * unit).max(1)));
         // Their time is that of the next scan.
         let has_time = !matches!(self.subject, Subject::Firewall | Subject::Mounts);
-        let when = if has_time { format!(" {span} {side}") } else { String::new() };
-        self.author.iter().fold(when, |when, author| format!("{when}, by {author}"))
+        has_time.then(|| format!("{span} {side}"))
     }
 
     /// Its subject for people. A checkout is known by its folder.
@@ -288,12 +288,16 @@ impl Change {
         shortened(self.checkout().unwrap_or(&self.subject.to_string()), LINE_CHARACTERS_MAX)
     }
 
-    pub const fn verb(&self) -> &'static str {
+    pub(crate) const fn kind(&self) -> ChangeKind {
         match (&self.before, &self.after) {
-            (None, _) => "was created",
-            (_, None) => "was removed",
-            _ => "changed",
+            (None, _) => ChangeKind::Created,
+            (_, None) => ChangeKind::Removed,
+            _ => ChangeKind::Changed,
         }
+    }
+
+    pub const fn verb(&self) -> &'static str {
+        self.kind().as_str()
     }
 
     /// The change in a few words, without secrets.

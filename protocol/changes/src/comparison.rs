@@ -14,10 +14,8 @@ use crate::{
     values::is_code,
     version::{Kind, Subject},
 };
-use protocol_types::{
-    shared_change::EditId,
-    text::{counted, printable},
-};
+use protocol_story::{Cause, HostFindings};
+use protocol_types::{shared_change::EditId, text::printable};
 use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
@@ -222,9 +220,8 @@ pub fn describe(
         })
     };
     let differences = Vec::from_iter(all.iter().filter_map(difference));
-    let mut hint = format!("It works on {peer}, which differs: {}", differences.first()?.title);
-    if let more @ 1.. = all.iter().map(Mismatch::size).sum::<usize>() - 1 {
-        hint += &format!(" (and {})", counted(more, "more difference"));
-    }
-    Some(Diagnosis { hint, differences, ..Diagnosis::default() })
+    let (host, first) = (peer.to_owned(), differences.first()?.title.clone());
+    let more = all.iter().map(Mismatch::size).sum::<usize>() - 1;
+    let findings = HostFindings::of(Cause::Differs { host, first, more });
+    Some(Diagnosis { findings, differences, ..Diagnosis::default() })
 }

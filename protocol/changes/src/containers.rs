@@ -13,8 +13,9 @@ use crate::{
     version::Subject,
     way_back::{Objection, WayBack, other_edit},
 };
+use protocol_story::UndoOffer;
 use protocol_types::time::Timestamp;
-use std::{collections::BTreeSet, fmt, ops::RangeInclusive, time::Duration};
+use std::{collections::BTreeSet, ops::RangeInclusive, time::Duration};
 
 /// Compose waits for each container that another one needs.
 const ONE_UP_WITHIN: Duration = Duration::from_secs(120);
@@ -33,8 +34,8 @@ pub(crate) struct Recreation {
     is_of_compose: bool,
 }
 
-impl fmt::Display for Recreation {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl Recreation {
+    pub(crate) fn offer(&self) -> UndoOffer {
         let one = |undo: &Undo| {
             let [good, replaced] =
                 [&undo.good, &undo.replaced].map(|it| ContainerVersion::of(it.as_ref()?));
@@ -45,22 +46,26 @@ impl fmt::Display for Recreation {
                 None => format!("{} anew with its earlier settings", undo.path),
             }
         };
-        // Other hosts cut a long text, so the risks come first.
-        let risks = String::from_iter(self.risks.iter().map(|it| format!("{it}, and ")));
-        let all = Vec::from_iter(self.all.iter().map(one)).join(", and ");
-        write!(f, "An undo would {risks}create {all}")?;
-        if let Some(name) = &self.first {
-            write!(f, ". It first tries {name} alone")?;
-        }
-        write!(f, "{}. Volumes and migrations stay as they are", self.plan.sentences())?;
-        match Vec::from_iter(self.sources.iter().cloned()).join(" and ") {
-            _ if !self.is_of_compose => Ok(()),
-            files if files.is_empty() => {
-                f.write_str(". The next `up` brings the change back, unless you correct it first")
-            }
-            files => {
-                write!(f, ". The next `up` brings the change back, unless you correct {files}")
-            }
+        let risks = self.risks.iter().map(|it| format!("That would {it}"));
+        let first = self.first.iter().map(|name| format!("It first tries {name} alone"));
+        let files = match Vec::from_iter(self.sources.iter().cloned()).join(" and ") {
+            files if files.is_empty() => "it first".to_owned(),
+            files => files,
+        };
+        let next_up = format!("The next `up` brings the change back, unless you correct {files}");
+        let details = first
+            .chain(self.plan.place_sentence())
+            .chain(["Volumes and migrations stay as they are".to_owned()])
+            .chain(self.is_of_compose.then_some(next_up));
+        UndoOffer {
+            action: format!("create {}", Vec::from_iter(self.all.iter().map(one)).join(", and ")),
+            only: if let [one] = &self.all[..] {
+                Some(Subject::Container(one.path.clone()).to_string())
+            } else {
+                None
+            },
+            risks: risks.chain(self.plan.effect_sentences()).collect(),
+            details: details.collect(),
         }
     }
 }
@@ -247,8 +252,8 @@ impl Failure<'_> {
                     .as_ref()
                     .map_or(format!("create {name} anew"), |it| format!("run `{it}`"));
                 WayBack::ByHand(format!(
-                    "set its image to {image}, and {recreate}. That removes all that it has written outside its volumes. {}",
-                    WayBack::Left(name.clone(), why)
+                    "set its image to {image}, and {recreate}. That removes all that it has written outside its volumes. No undo is offered, because {}",
+                    why.reason(name)
                 ))
             }
             _ => WayBack::Left(name.clone(), why),

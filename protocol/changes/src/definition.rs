@@ -203,6 +203,14 @@ impl Change {
             Some(shortened(parts(&line).1, VALUE_CHARACTERS_MAX))
         });
         let rest = BTreeSet::from_iter(all().map(|it| parts(it).0)).len() - 1;
+        if let ([old], [new]) = (&self.removed[..], &self.added[..])
+            && let [(old, value), (new, same)] = [parts(old), parts(new)]
+            && old != new
+            && value == same
+        {
+            let [old, new] = [old, new].map(|it| it.trim_start_matches(VARIABLE));
+            return Some(format!("{old} was renamed to {new}"));
+        }
         let name = name.trim_start_matches(VARIABLE);
         let text = match (old, new) {
             (Some(old), Some(new)) if old == new => format!("{name} has another value"),

@@ -1,25 +1,37 @@
 //! The cause of a failure, and the way to undo the change that it names.
 
 use crate::version::State;
-use protocol_types::{codec, numbered, shared_change::EditId};
+use protocol_story::{Cause, HostFindings};
+use protocol_types::{
+    codec, feature::Feature, format::Format, numbered, numbered::Numbered, shared_change::EditId,
+};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 /// People type it on a phone. The host only compares it with what it has offered for the same incident.
 const DIGEST_BYTES: usize = 5;
 
+/// It leaves the host, so all its texts are redacted.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "StoredDiagnosis", into = "StoredDiagnosis")]
+pub struct Diagnosis {
+    pub findings: HostFindings,
+    pub differences: Vec<Difference>,
+    /// The digest of the differences that an approval would undo. Empty if there are none.
+    pub change: String,
+    /// The same change as other hosts know it.
+    pub edit: Option<EditId>,
+}
+
 numbered! {
-    /// It leaves the host, so all its texts are redacted.
-    pub struct Diagnosis {
-        /// The findings that the failure itself points to.
+    /// Up to format 9, the findings are two finished texts.
+    struct StoredDiagnosis {
         1 => cause: String, since Changes;
-        /// A change that nothing points to, or the statement that none was found. Then all that an undo would touch.
         2 => hint: String, since Changes;
         3 => differences: Vec<Difference>, since Changes;
-        /// The digest of the differences that an approval would undo. Empty if there are none.
         4 => change: String, since Changes;
-        /// The same change as other hosts know it. It is only sent, because release 0.3.0 could not read it from the disk.
         5 => edit: Option<EditId>, since SharedChanges;
+        6 => findings: HostFindings, since Stories;
     }
 }
 
@@ -34,8 +46,39 @@ numbered! {
 
 impl Diagnosis {
     pub fn text(&self) -> String {
-        let parts = [self.cause.as_str(), &self.hint];
-        parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(". ")
+        self.findings.text()
+    }
+
+    /// As a host of this format can read it.
+    #[must_use]
+    pub fn limited_to(self, format: Format) -> Self {
+        let mut stored = StoredDiagnosis::from(self.clone());
+        if !format.has(Feature::Stories) {
+            (stored.cause, stored.hint) = (self.findings.cause_text(), self.findings.hint_text());
+        }
+        stored.limited_to(format).into()
+    }
+}
+
+impl From<StoredDiagnosis> for Diagnosis {
+    fn from(stored: StoredDiagnosis) -> Self {
+        let StoredDiagnosis { cause, hint, differences, change, edit, mut findings } = stored;
+        findings.causes.extend((!cause.is_empty()).then_some(Cause::Text(cause)));
+        findings.causes.extend((!hint.is_empty()).then_some(Cause::Hint(hint)));
+        Self { findings, differences, change, edit }
+    }
+}
+
+impl From<Diagnosis> for StoredDiagnosis {
+    fn from(Diagnosis { findings, differences, change, edit }: Diagnosis) -> Self {
+        let rest = Self { differences, change, edit, ..Self::default() };
+        let (cause, hint) = match (&findings.causes[..], &findings.remedy) {
+            ([Cause::Text(cause), Cause::Hint(hint)], None) => (cause.clone(), hint.clone()),
+            ([Cause::Text(cause)], None) => (cause.clone(), String::new()),
+            ([Cause::Hint(hint)], None) => (String::new(), hint.clone()),
+            _ => return Self { findings, ..rest },
+        };
+        Self { cause, hint, ..rest }
     }
 }
 

@@ -49,6 +49,7 @@ mod pointers;
 mod ranking;
 mod redaction;
 mod releases;
+mod remedy;
 mod renames;
 mod service;
 mod shared;

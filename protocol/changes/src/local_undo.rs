@@ -337,7 +337,8 @@ impl<'a> Choice<'a> {
             let command = is_package.then(|| install_command(&all, host)).flatten();
             command.map_or(why.to_string(), |it| format!("{why}; to go back by hand, run `{it}`"))
         })?;
-        Ok(plan.sentences().strip_prefix(". ").map(str::to_owned))
+        let all = Vec::from_iter(plan.effect_sentences().into_iter().chain(plan.place_sentence()));
+        Ok((!all.is_empty()).then(|| all.join(". ")))
     }
 
     /// Whether it runs with neither version of this file.

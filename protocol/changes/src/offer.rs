@@ -7,7 +7,8 @@ use crate::{
     service::is_below,
     version::Kind,
 };
-use std::{collections::BTreeSet, fmt};
+use protocol_story::{Remedy, UndoOffer};
+use std::collections::BTreeSet;
 
 /// The list of all files must fit into a message.
 pub(crate) const LIST_BYTES_MAX: usize = 400;
@@ -58,7 +59,7 @@ impl Offer {
     pub(crate) fn fits_a_message(&self) -> bool {
         self.all.len() <= ENTRIES_MAX
             && self.list().len() <= LIST_BYTES_MAX
-            && self.to_string().len() <= BYTES_MAX
+            && Remedy::Undo(self.into()).to_string().len() <= BYTES_MAX
     }
 
     /// Such as `restore /etc/a, /etc/b and remove /etc/c`. A long list names a removed folder instead of its entries.
@@ -105,28 +106,39 @@ pub(crate) fn in_order(mut all: Vec<Undo>) -> Vec<Undo> {
     all
 }
 
-impl fmt::Display for Offer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "An undo would {}", self.list())?;
-        if let Some(path) = &self.first {
-            write!(f, ". It first tries {} alone", shortened(path, usize::MAX))?;
-        }
-        if !self.gains.is_empty() {
-            let gains = Vec::from_iter(self.gains.iter().cloned()).join(" and ");
-            write!(f, ". That gives {gains} access again")?;
-            if self.risks.contains(&Risk::Keys) {
-                f.write_str(", also to any password or key in it")?;
+impl From<&Offer> for UndoOffer {
+    fn from(offer: &Offer) -> Self {
+        let has = |risk: Risk| offer.risks.contains(&risk);
+        let gains = Vec::from_iter(offer.gains.iter().cloned()).join(" and ");
+        let keys = if has(Risk::Keys) { ", also to any password or key in it" } else { "" };
+        let risks = [
+            (!gains.is_empty(), &*format!("That gives {gains} access again{keys}")),
+            (
+                has(Risk::Revoked),
+                "If the removal has revoked someone's access, that access returns",
+            ),
+            (
+                has(Risk::UnknownWriter),
+                "Its writer is not known, so approve only if the file holds no data",
+            ),
+        ]
+        .map(|(applies, text)| applies.then(|| text.to_owned()));
+        let first = offer.first.iter();
+        let first = first.map(|it| format!("It first tries {} alone", shortened(it, usize::MAX)));
+        let owners = offer.all.iter().any(Undo::is_recursive);
+        let owners = owners.then(|| "Its newest files may keep their present owner".to_owned());
+        // The question says so if it removes a file, or walks a folder.
+        let only = match &offer.all[..] {
+            [one] if one.good.is_some() && !one.is_recursive() && !has(Risk::Renamed) => {
+                Some(one.path.clone())
             }
+            _ => None,
+        };
+        Self {
+            action: offer.list(),
+            only,
+            risks: risks.into_iter().flatten().collect(),
+            details: first.chain(owners).collect(),
         }
-        if self.all.iter().any(Undo::is_recursive) {
-            f.write_str(". Its newest files may keep their present owner")?;
-        }
-        if self.risks.contains(&Risk::Revoked) {
-            f.write_str(". If the removal has revoked someone's access, that access returns")?;
-        }
-        if self.risks.contains(&Risk::UnknownWriter) {
-            f.write_str(". Its writer is not known, so approve only if the file holds no data")?;
-        }
-        Ok(())
     }
 }

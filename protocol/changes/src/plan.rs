@@ -101,9 +101,8 @@ impl Plan {
         lost.map_or(Ok(self), |path| Err(Obstacle::Data(path)))
     }
 
-    /// Its effects, and where the present version stays. Each sentence begins with `. `.
-    pub(crate) fn sentences(&self) -> String {
-        let place = self.kept_in.iter().map(|it| format!(". The present version stays in {it}"));
+    /// A sentence about its files, and one for each kind of further container that it touches.
+    pub(crate) fn effect_sentences(&self) -> Vec<String> {
         let containers = [
             ("It also starts ", &self.starts, ", which stopped with that `up`"),
             ("It also replaces ", &self.guests, ", for the shared network or processes"),
@@ -111,10 +110,13 @@ impl Plan {
         ];
         let containers =
             containers.into_iter().filter(|it| !it.1.is_empty()).map(|(begin, all, end)| {
-                format!(". {begin}{}{end}", Vec::from_iter(all.iter().cloned()).join(", "))
+                format!("{begin}{}{end}", Vec::from_iter(all.iter().cloned()).join(", "))
             });
-        let effects = self.summary().map(|it| format!(". That {it}"));
-        effects.into_iter().chain(containers).chain(place).collect()
+        self.summary().map(|it| format!("That {it}")).into_iter().chain(containers).collect()
+    }
+
+    pub(crate) fn place_sentence(&self) -> Option<String> {
+        self.kept_in.as_ref().map(|it| format!("The present version stays in {it}"))
     }
 
     /// Adds the plan of another container.

@@ -1,10 +1,10 @@
-//! Ranks the findings about a failure, and puts them into words.
+//! Ranks the findings about a failure.
 //!
 //! A change that an error points to comes first. Next is a shortage, then a change that only its time points to, and
 //! then what the services wait for and log.
 
 use crate::{
-    change::{Host, Relations, shortened},
+    change::{Host, Relations},
     diagnosis::{Diagnosis, Difference, Undo},
     history::{FILES_COMPARED_MAX, History},
     host_names::HostNames,
@@ -15,9 +15,9 @@ use crate::{
     version::Subject,
 };
 use protocol_documents::redaction::without_passwords;
+use protocol_story::{Cause, ChangeKind, HostFindings, NamedChange};
 use protocol_types::{
     shared_change::{EditId, Packages},
-    text::counted,
     time::Timestamp,
 };
 use serde::{Deserialize, Serialize};
@@ -26,11 +26,7 @@ use std::{collections::BTreeSet, time::Duration};
 /// A check can pass for this long after the fault.
 const NOTICED_WITHIN: Duration = Duration::from_secs(120);
 
-const QUOTE_CHARACTERS_MAX: usize = 240;
 const CHANGES_MAX: usize = 20;
-
-/// Other hosts cut a text at 800 bytes, and the list of an undo follows the hint.
-const HINT_BYTES_MAX: usize = 370;
 
 /// The state of a service at the time of the failure.
 #[derive(Debug, Clone, Default)]
@@ -89,8 +85,6 @@ pub struct Findings {
     pub has_change: bool,
     /// When the leading change has made a file unreachable. One command such as `chown -R` does that to many.
     pub hidden_at: Option<Timestamp>,
-    /// The part of the cause that says what the services wait for and log.
-    pub symptoms: String,
     /// Other hosts with the same change have the same one.
     pub edit: Option<EditId>,
     /// The new versions that have caused the failure.
@@ -159,16 +153,14 @@ impl Failure<'_> {
         };
         let leads = is_named || matches!(basis, Basis::Time(_));
         let way_back = way_back.with_reason(ranked.first().filter(|_| leads));
-        let (symptoms, our_words) = (self.symptoms(focus, &passwords), passwords.without_words());
-        let lead = self.lead(&ranked, &passwords).filter(|_| leads);
-        let cause =
-            lead.into_iter().chain(self.shortages.iter().map(|it| our_words.hide(it.clone())));
-        let cause = Vec::from_iter(cause.chain([symptoms.clone()]).filter(|it| !it.is_empty()));
-        let mut hint =
-            if leads || is_short { String::new() } else { self.hint(&ranked, &passwords) };
-        hint.truncate(hint.floor_char_boundary(HINT_BYTES_MAX));
-        let mut hints = vec![hint, our_words.hide(way_back.to_string())];
-        hints.retain(|text| !text.is_empty());
+        let our_words = passwords.without_words();
+        let lead = self.lead(&ranked, &passwords).filter(|_| leads).map(Cause::Change);
+        let shortages = self.shortages.iter().map(|it| Cause::Shortage(our_words.hide(it.clone())));
+        let hints = if leads || is_short { Vec::new() } else { self.hints(&ranked, &passwords) };
+        let mut remedy = HostFindings { causes: Vec::new(), remedy: way_back.remedy() };
+        remedy.change_texts(|text| our_words.hide(text));
+        let causes = lead.into_iter().chain(shortages).chain(self.symptoms(focus, &passwords));
+        let findings = HostFindings { causes: causes.chain(hints).collect(), ..remedy };
         let differences = ranked.iter().flat_map(|one| {
             let parts = one.parts.iter().map(|part| Ranked {
                 change: part.clone(),
@@ -177,7 +169,7 @@ impl Failure<'_> {
                 ..*one
             });
             [one.clone()].into_iter().chain(parts).map(|part| Difference {
-                title: self.sentence(&part, &passwords),
+                title: self.described(&part, &passwords).to_string(),
                 lines: part.change.lines().into_iter().map(|it| masked(&passwords, it)).collect(),
                 is_undone: is_undone(one)
                     && (part.change.subject == one.change.subject
@@ -187,8 +179,7 @@ impl Failure<'_> {
         let owner = ranked.first().filter(|_| leads).and_then(|one| one.owner);
         let service = owner.or(focus).or(leads.then_some(0)).and_then(|it| self.involved.get(it));
         let diagnosis = Diagnosis {
-            cause: shortened(&cause.join("; "), 2 * QUOTE_CHARACTERS_MAX),
-            hint: hints.join(". "),
+            findings,
             differences: differences.take(CHANGES_MAX).chain(way_back.listing()).collect(),
             change: Undo::digest(&undo),
             edit: None,
@@ -208,7 +199,6 @@ impl Failure<'_> {
             basis,
             has_change,
             hidden_at,
-            symptoms,
             edit,
             packages,
         }
@@ -229,7 +219,7 @@ impl Failure<'_> {
             .iter()
             .filter(|one| one.down_since >= Some(Self::began_at(self.passed_at)));
         let lead = self.lead(&ranked, &passwords).filter(|_| self.shortages.is_empty());
-        let all = self.shortages.iter().cloned().chain(lead);
+        let all = self.shortages.iter().cloned().chain(lead.map(|it| it.to_string()));
         Vec::from_iter(all.chain(ended.map(|one| format!("{} doesn't run", one.name)))).join("; ")
     }
 
@@ -240,44 +230,32 @@ impl Failure<'_> {
         Passwords::with_given(self.history, &known, &given, self.host)
     }
 
-    fn symptoms(&self, focus: Option<usize>, passwords: &Passwords) -> String {
-        let closed =
-            self.closed_ports.first().map(|port| format!("nothing listens on port {port}"));
+    fn symptoms(&self, focus: Option<usize>, passwords: &Passwords) -> impl Iterator<Item = Cause> {
+        let closed = self.closed_ports.first().copied().map(Cause::ClosedPort);
         let waiting = self.involved.iter().rev().find_map(|one| one.waiting.clone());
         let state = focus.and_then(|place| self.state_of(place, passwords));
-        Vec::from_iter([closed, waiting, state].into_iter().flatten()).join("; ")
+        [closed, waiting.map(Cause::Waiting), state].into_iter().flatten()
     }
 
     /// Says what is known about changes if none leads. It never denies one, and names what it can't know.
-    fn hint(&self, ranked: &[Ranked], passwords: &Passwords) -> String {
+    fn hints(&self, ranked: &[Ranked], passwords: &Passwords) -> Vec<Cause> {
         if self.involved.is_empty() {
-            return String::new();
+            return Vec::new();
         } else if self.known().next().is_none() {
-            return "No working state of this service is recorded".to_owned();
+            return vec![Cause::NoGoodState];
         }
         let unloaded = ranked.iter().find(|one| !one.has_worked && !self.is_new_data(one));
         let since = earlier(self.passed_at, UNNAMED_WITHIN)
             .max(self.history.time_of_latest(FILES_COMPARED_MAX));
-        let known = match (
-            unloaded,
-            self.history.events_since(since, self.services, self.host).len(),
-        ) {
-            (Some(one), _) => self.sentence(one, passwords),
-            (None, 0) => "The host has recorded no recent change".to_owned(),
-            (None, 1) => {
-                "Nothing points to the only recent change of this host: see `hearten changes`"
-                    .to_owned()
-            }
-            (None, count) => format!(
-                "Nothing points to the {count} recent changes of this host: see `hearten changes`"
-            ),
-        };
+        let known = unloaded.map_or_else(
+            || Cause::Unrelated(self.history.events_since(since, self.services, self.host).len()),
+            |one| Cause::Unproven(self.described(one, passwords)),
+        );
         let is_own = |folder: &&String| self.known().any(|(_, it)| it.role_of(folder).is_some());
         let unknown = self.history.incomplete.iter().chain(&self.history.left_out);
-        match &Vec::from_iter(unknown.filter(is_own).take(2).cloned())[..] {
-            [] => known,
-            folders => format!("{known}. Not all files in {} are recorded", folders.join(" and ")),
-        }
+        let folders = Vec::from_iter(unknown.filter(is_own).take(2).cloned());
+        let unrecorded = (!folders.is_empty()).then_some(Cause::Unrecorded(folders));
+        [known].into_iter().chain(unrecorded).collect()
     }
 
     /// The service that the others only suffer from: the last one that is down, or else the last one with errors.
@@ -287,61 +265,62 @@ impl Failure<'_> {
         down.or_else(|| all.iter().rposition(|one| one.quote.is_some()))
     }
 
-    fn state_of(&self, place: usize, passwords: &Passwords) -> Option<String> {
+    fn state_of(&self, place: usize, passwords: &Passwords) -> Option<Cause> {
         let ServiceNow { name, down_since, quote, .. } = &self.involved[place];
         let quote = quote.as_deref().map(|quote| crate::log_lines::as_quote(quote).to_owned());
         let quote = quote.map(|it| {
             let hidden = || passwords.servers.hide_visitors(&masked(passwords, it));
             passwords.instead_of_log().unwrap_or_else(hidden)
         });
-        match (place, down_since, quote) {
-            (0, _, quote) => quote,
-            (_, Some(_), None) => Some(format!("{name} doesn't run")),
-            (_, Some(_), Some(quote)) => Some(format!("{name} doesn't run: {quote}")),
-            (_, None, quote) => Some(format!("{name} logs: {}", quote?)),
-        }
+        Some(match (place, down_since) {
+            (0, _) => Cause::Logged { service: None, line: quote? },
+            (_, Some(_)) => Cause::Down { service: name.clone(), line: quote },
+            (_, None) => Cause::Logged { service: Some(name.clone()), line: quote? },
+        })
     }
 
-    /// Such as `/etc/hosts changed 3m before, by the user anna: …`. Only its end is from a file.
-    fn sentence(&self, one: &Ranked, passwords: &Passwords) -> String {
+    /// Only its summary is from a file.
+    fn described(&self, one: &Ranked, passwords: &Passwords) -> NamedChange {
         let (change, our_words) = (&one.change, passwords.without_words());
-        let (name, when) = (change.name(), change.time_and_author(self.failed_at));
-        if let Some(summary) = change.release_summary().filter(|_| self.is_release(one)) {
-            let files = one
-                .parts
-                .iter()
-                .filter_map(|it| it.subject.path()?.strip_prefix(&name)?.strip_prefix('/'));
-            let files = Vec::from_iter(files.take(2)).join(", ");
-            let more = if one.parts.len() > 2 { " and more" } else { "" };
-            let files = if files.is_empty() { files } else { format!(", with {files}{more}") };
-            return masked(&our_words, format!("deploy{when}: {summary} in {name}{files}"));
-        }
-        let quotes_file =
-            change.subject.path().is_some() && change.texts.is_some() && !change.dangles;
-        let summary = masked(
-            if quotes_file { passwords } else { &our_words },
-            change.summary(one.word.as_deref()),
-        );
-        let summary = if summary.is_empty() { summary } else { format!(": {summary}") };
-        let sources =
-            one.parts.iter().filter(|_| change.subject.path().is_none()).map(|it| it.name());
-        let sources = Vec::from_iter(sources).join(" and ");
-        let when = if sources.is_empty() {
-            when
-        } else {
-            masked(&our_words, format!("{when}, with {sources}"))
+        let name = change.name();
+        let (kind, summary, with) = match change.release_summary().filter(|_| self.is_release(one))
+        {
+            Some(summary) => {
+                let files = one.parts.iter();
+                let files = files
+                    .filter_map(|it| it.subject.path()?.strip_prefix(&name)?.strip_prefix('/'));
+                let files = Vec::from_iter(files.take(2)).join(", ");
+                let more = if one.parts.len() > 2 && !files.is_empty() { " and more" } else { "" };
+                (ChangeKind::Deploy, masked(&our_words, summary), files + more)
+            }
+            None => {
+                let quotes_file =
+                    change.subject.path().is_some() && change.texts.is_some() && !change.dangles;
+                let mask = if quotes_file { passwords } else { &our_words };
+                let sources = one.parts.iter().filter(|_| change.subject.path().is_none());
+                let is_renamed = change.after.is_none() && self.undo_of_rename(change).is_some();
+                (
+                    if is_renamed { ChangeKind::Renamed } else { change.kind() },
+                    masked(mask, change.summary(one.word.as_deref())),
+                    Vec::from_iter(sources.map(|it| it.name())).join(" and "),
+                )
+            }
         };
-        let is_renamed = change.after.is_none() && self.undo_of_rename(change).is_some();
-        let verb = if is_renamed { "was renamed" } else { change.verb() };
-        format!("{} {verb}{when}{summary}", masked(&our_words, name))
+        NamedChange {
+            name: masked(&our_words, name),
+            kind,
+            when: change.time(self.failed_at),
+            author: change.author.as_ref().map(ToString::to_string),
+            summary,
+            with: (!with.is_empty()).then(|| masked(&our_words, with)),
+            further_changes: 0,
+        }
     }
 
-    fn lead(&self, ranked: &[Ranked], passwords: &Passwords) -> Option<String> {
+    fn lead(&self, ranked: &[Ranked], passwords: &Passwords) -> Option<NamedChange> {
         let (first, others) = ranked.split_first()?;
-        let others = Vec::from_iter(others.iter().filter(|it| it.link >= Link::Loaded));
-        let sentence = self.sentence(first, passwords);
-        let more = format!("{sentence} (and {})", counted(others.len(), "more change"));
-        Some(if others.is_empty() { sentence } else { more })
+        let further_changes = others.iter().filter(|it| it.link >= Link::Loaded).count();
+        Some(NamedChange { further_changes, ..self.described(first, passwords) })
     }
 
     pub(crate) fn known(&self) -> impl Iterator<Item = (usize, &Service)> {

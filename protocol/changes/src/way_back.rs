@@ -3,12 +3,12 @@
 //! `writers` tells them from data. A risk that a person can judge is named in the question. Any other leaves the file alone.
 
 use crate::{
-    change::{Change, Host, shortened},
+    change::{Change, Host},
     containers::Recreation,
     diagnosis::{Difference, Undo},
     history::History,
     installers::command_for,
-    offer::{LIST_BYTES_MAX, Offer, Risk},
+    offer::{Offer, Risk},
     plan::{Obstacle, Plan, Planner},
     pointers::is_read_by_all,
     ranking::{Failure, ServiceNow},
@@ -18,9 +18,7 @@ use crate::{
     version::{Kind, Subject},
     writers::{is_known_setting, is_written},
 };
-use std::{collections::BTreeSet, fmt};
-
-const PATH_CHARACTERS_MAX: usize = 120;
+use std::collections::BTreeSet;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum WayBack {
@@ -101,104 +99,6 @@ impl WayBack {
             Self::Containers(recreation) => recreation.all.clone(),
             Self::Release(all, ..) => all.clone(),
             Self::None | Self::ByHand(_) | Self::Left(..) => Vec::new(),
-        }
-    }
-}
-
-impl fmt::Display for WayBack {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let short = |path: &str| shortened(path, PATH_CHARACTERS_MAX);
-        let (path, objection) = match self {
-            Self::None => return Ok(()),
-            Self::Offered(offer) => return offer.fmt(f),
-            Self::Release(all, services, plan) => {
-                write!(
-                    f,
-                    "An undo would {}",
-                    all.first().and_then(Undo::release_text).unwrap_or_default()
-                )?;
-                if let [_, siblings @ ..] = &all[..]
-                    && !siblings.is_empty()
-                {
-                    write!(
-                        f,
-                        ", with {}",
-                        Vec::from_iter(siblings.iter().map(|it| it.path.as_str())).join(", ")
-                    )?;
-                }
-                if !services.is_empty() {
-                    write!(f, ", and restart {}", short(&services.join(", ")))?;
-                }
-                return write!(f, "{}. Data and migrations stay as they are", plan.sentences());
-            }
-            Self::Containers(recreation) => return recreation.fmt(f),
-            Self::ByHand(advice) => {
-                return write!(f, "To go back, {advice}");
-            }
-            Self::Left(path, objection) => (path, objection),
-        };
-        let (advice, path) = (objection.advice(path), short(path));
-        f.write_str("No undo is offered, because ")?;
-        match objection {
-            Objection::Data => write!(f, "{path} may be data"),
-            Objection::UnknownWriter => {
-                write!(f, "{path} may be data: without fanotify, its writer is not known")
-            }
-            Objection::NoCopy => {
-                write!(f, "the host keeps no copy of {path}, which has a key or is no text")
-            }
-            Objection::Credentials => {
-                write!(f, "{path} may have got another password, key or list of users")
-            }
-            Objection::Rival(other) => write!(f, "both {path} and {} have changed", short(other)),
-            Objection::Removal => {
-                write!(f, "the removal from {path} may be intended, and no error names it")
-            }
-            Objection::OtherEdit(other) => {
-                write!(f, "it would also load the edit of {}", short(other))
-            }
-            Objection::CannotBeKept => write!(f, "{path} can't be put back exactly as it was"),
-            Objection::NotRecorded => write!(f, "the host keeps no versions of {path}"),
-            Objection::ReleaseIsGone => write!(f, "the earlier release of {path} is gone"),
-            Objection::Declined(why @ (Obstacle::Inexact(_) | Obstacle::RemovedImage)) => {
-                write!(f, "{path} can't go back safely: {}", short(&why.to_string()))
-            }
-            Objection::Declined(obstacle) => {
-                f.write_str(&shortened(&obstacle.to_string(), LIST_BYTES_MAX))
-            }
-            Objection::Dependencies => {
-                write!(f, "only their installer can bring back the dependencies in {path}")
-            }
-            Objection::OtherCause => write!(f, "{path} may not be the cause"),
-            Objection::OfHost => write!(f, "this step doesn't restore {path}"),
-            Objection::TooMany => write!(f, "too many files have changed with {path}"),
-        }?;
-        advice.map_or(Ok(()), |it| write!(f, ". {it}"))
-    }
-}
-
-impl Objection {
-    /// The next step for a person.
-    fn advice(&self, path: &str) -> Option<String> {
-        // People paste the command into a shell of root, and a visitor may have chosen the name of the file.
-        let is_plain = path.starts_with('/')
-            && path.len() <= PATH_CHARACTERS_MAX
-            && path.chars().all(|c| c.is_ascii_alphanumeric() || "/._-@+".contains(c));
-        match self {
-            Self::Data
-            | Self::UnknownWriter
-            | Self::Credentials
-            | Self::Rival(_)
-            | Self::Removal
-            | Self::OtherEdit(_)
-            | Self::TooMany
-            | Self::OtherCause => is_plain.then(|| {
-                format!("To decide yourself, run `hearten undo {path} --show` as root on that host")
-            }),
-            Self::NoCopy | Self::NotRecorded | Self::CannotBeKept => {
-                Some("Correct it by hand, or restore it from a backup".to_owned())
-            }
-            Self::ReleaseIsGone | Self::Declined(_) | Self::Dependencies | Self::OfHost => None,
         }
     }
 }

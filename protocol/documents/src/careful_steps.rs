@@ -49,7 +49,7 @@ impl Step {
         boots && self.verify.is_none() && self.undo.is_none()
     }
 
-    pub(crate) fn repair(&self) -> Option<Repair> {
+    pub fn repair(&self) -> Option<Repair> {
         RepairCommand::of(self.action.command()?)?.repair()
     }
 

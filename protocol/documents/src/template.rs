@@ -68,6 +68,9 @@ pub const PROBLEM: &str = "problem key";
 /// The fact with the lines of a failed step or of the journal that explain the problem.
 pub const CAUSE: &str = "quoted cause";
 
+/// Prefix of the facts with the lines of the story: `story cause`.
+pub const STORY: &str = "story ";
+
 /// The facts with the title and the text before the notifier's templates were applied.
 pub const USUAL_TITLE: &str = "usual title";
 pub const USUAL_TEXT: &str = "usual text";

@@ -34,6 +34,8 @@ fn since(record: &Record) -> Option<Format> {
         Feature::LastingGuards.since()
     } else if let Record::Announced(_) = record {
         Feature::Risks.since()
+    } else if let Record::Narrated(_) | Record::Rated { .. } = record {
+        Feature::Stories.since()
     } else {
         record.is_escaped().then(|| record.extension().since())?
     };

@@ -6,7 +6,8 @@
 //!
 //! - [`members`], [`documents`], [`revisions`]: the hosts, and the configuration that operators
 //!   wrote. `canary` tries a revision on a few hosts. `voting` tells which hosts may vote.
-//! - [`incident`], [`incident_store`], [`recent_repairs`]: incidents, and what was done about them.
+//! - [`incident`], [`incident_store`], [`recent_repairs`]: incidents, and what was done about them. `stories` has
+//!   what people were told about them.
 //! - [`jobs`], [`alerts`], [`stream_offsets`], [`agentless_hosts`]: reports from other systems.
 //! - [`repair_rules`], [`storm_brake`], `default_limits`, `rollout`, `locks`: whether a repair
 //!   may start.
@@ -86,6 +87,7 @@ mod snapshot;
 pub mod standing_approvals;
 pub mod statistics;
 pub mod step_facts;
+mod stories;
 pub mod storm_brake;
 pub mod stream_offsets;
 pub mod topology;
@@ -212,6 +214,10 @@ pub struct Ledger {
     said_risks: BTreeMap<(PeerId, RiskId), bool>,
     /// When the week of the next letter began.
     week_began_at: Option<Timestamp>,
+    /// What people have last got about the latest incidents.
+    stories: BTreeMap<IncidentId, protocol_story::Story>,
+    /// The next incident gets the number after this one.
+    last_incident: IncidentId,
     /// Only a slice has one.
     outline: Option<Box<Outline>>,
 }

@@ -144,6 +144,8 @@ pub fn check_limits(record: &Record) -> Result<(), LimitError> {
         | Record::PackagesHeld(_)
         | Record::UpdateProgressed(_)
         | Record::Announced(_)
+        | Record::Narrated(_)
+        | Record::Rated { .. }
         | Record::Forgotten { .. } => Ok(()),
     }
 }

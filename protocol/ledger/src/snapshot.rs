@@ -7,10 +7,11 @@
 use crate::{Ledger, apply::formats, canary, package_holds::HoldStore};
 use protocol_formats::cover::{is_cover, uncover};
 use protocol_records::updates::Trials;
+use protocol_story::Story;
 use protocol_types::feature::Feature;
 use protocol_types::{
     format::Format,
-    id::{Name, PeerId},
+    id::{IncidentId, Name, PeerId},
     numbered,
     recurrence::Recurrence,
     risk::RiskId,
@@ -89,6 +90,8 @@ stored! {
         11 => recurrences: BTreeMap<(Name, PeerId), Recurrence>, since Healing;
         12 => said_risks: BTreeMap<(PeerId, RiskId), bool>, since Risks;
         13 => week_began_at: Option<Timestamp>, since Risks;
+        14 => stories: BTreeMap<IncidentId, Story>, since Stories;
+        15 => last_incident: IncidentId, since Stories;
     }
 }
 

@@ -58,6 +58,8 @@ impl Record {
                 | Self::PackagesHeld(_)
                 | Self::UpdateProgressed(_)
                 | Self::Announced(_)
+                | Self::Narrated(_)
+                | Self::Rated { .. }
         ) || !is_default(&self.extension())
     }
 }
@@ -72,6 +74,10 @@ impl Serialize for Record {
             escaped::write(3, progress, to)
         } else if let Self::Announced(announcement) = self {
             escaped::write(4, announcement, to)
+        } else if let Self::Narrated(story) = self {
+            escaped::write(5, story, to)
+        } else if let Self::Rated { incident, severity } = self {
+            escaped::write(6, &(incident, severity), to)
         } else if self.is_escaped() {
             escaped::write(0, &(Plain(self.clone()), self.extension()), to)
         } else {
@@ -100,6 +106,10 @@ impl Escaped for Record {
             2 => content.newtype_variant().map(Self::PackagesHeld),
             3 => content.newtype_variant().map(Self::UpdateProgressed),
             4 => content.newtype_variant().map(Self::Announced),
+            5 => content.newtype_variant().map(Self::Narrated),
+            6 => content
+                .newtype_variant()
+                .map(|(incident, severity)| Self::Rated { incident, severity }),
             _ => Err(escaped::unknown(number)),
         }
     }

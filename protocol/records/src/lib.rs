@@ -316,6 +316,15 @@ pub enum Record {
     UpdateProgressed(Box<updates::UpdateProgress>),
     #[serde(skip)]
     Announced(Box<announcement::Announcement>),
+    /// The story that people have got in an alarm.
+    #[serde(skip)]
+    Narrated(Box<protocol_story::Story>),
+    /// The leader has seen whether visitors feel this failure.
+    #[serde(skip)]
+    Rated {
+        incident: IncidentId,
+        severity: protocol_documents::Severity,
+    },
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

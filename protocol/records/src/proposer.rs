@@ -74,6 +74,8 @@ impl Record {
             | Self::PackagesHeld(_)
             | Self::UpdateProgressed(_)
             | Self::Announced(_)
+            | Self::Narrated(_)
+            | Self::Rated { .. }
             | Self::NotRebooted { .. } => Author::Leader,
         }
     }
@@ -167,6 +169,8 @@ impl Record {
             | Self::UpdateProgressed(_)
             | Self::Announced(_)
             | Self::Opened { .. } => None,
+            Self::Narrated(story) => Some(story.incident),
+            Self::Rated { incident, .. } => Some(*incident),
         }
     }
 }

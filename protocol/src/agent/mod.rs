@@ -34,6 +34,7 @@ pub mod executor;
 pub mod failure_detector;
 mod forwarding;
 mod guards;
+mod narrator;
 mod notes;
 pub mod protection;
 mod restart_rules;

@@ -10,6 +10,7 @@ use crate::{
     },
     ledger::incident::NotificationKind,
     record::{Entry, ProbeResult, Unhandled, local_start::LocalStart},
+    story::Story,
     types::{
         health_report::Report,
         id::{IncidentId, Name, PeerId},
@@ -57,6 +58,7 @@ pub enum Proposal {
     HoldReview(u64),
     Risks,
     Week,
+    Story(IncidentId),
 }
 
 /// The key of a fact that is being forwarded to the leader.
@@ -125,6 +127,8 @@ pub struct Notification {
     pub title: String,
     /// One or a few sentences that describe the problem.
     pub text: String,
+    /// The title and the text are made from it. Only the leader has it, and only for an incident.
+    pub story: Option<Box<Story>>,
     /// The facts about the incident, for templates and channels with their own format.
     pub facts: Facts,
     /// Other incidents with the same problem that this message also reports.

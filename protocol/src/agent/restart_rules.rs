@@ -13,7 +13,6 @@ use crate::{
     types::{
         report::{CheckDetails, SharedCause},
         service_status::ServiceStatus,
-        text::printable,
         time::Timestamp,
     },
 };
@@ -77,19 +76,6 @@ impl AgentContext {
             return None;
         };
         Some(why.to_owned())
-    }
-
-    /// What the next step would touch, if its name doesn't say that.
-    pub(super) fn target_of_question(&self, incident: &Incident) -> Option<String> {
-        let (step, details) = (incident.next_step()?, self.details_of(incident));
-        let text = if is_for_backend(step) && !details.restart_of.is_empty() {
-            format!(" The step is for {}.", details.restart_of)
-        } else if moves_leftover(step) && !details.leftover.is_empty() {
-            format!(" The step first moves {} aside.", details.leftover)
-        } else {
-            return None;
-        };
-        Some(printable(&text).into_owned())
     }
 
     fn is_about_work(&self, incident: &Incident) -> bool {

@@ -173,7 +173,7 @@ fn empty_custom_text_falls_back_to_the_default_text() {
     driver.until("called", |driver| called(driver, "ops") == 1);
     let message = messages(&driver).remove(0);
     assert_eq!(message.title, USUAL);
-    assert!(message.text.starts_with(&format!("{USUAL}: as it is.")), "{}", message.text);
+    assert!(message.text.starts_with(&format!("{USUAL}.\nas it is.")), "{}", message.text);
 }
 
 /// The default title.
@@ -287,7 +287,7 @@ fn repair_notification_names_the_step_that_helped() {
     let title = "web-2: check \"web\" passes again after step \"restart\"";
     assert_eq!(message.title, title);
     let expected = format!(
-        "repaired OK restart: restart on web-2: succeeded|{title}. The incident lasted 1s. ({id})"
+        "repaired OK restart: restart on web-2: succeeded|{title}.\nThe incident lasted 1s. ({id})"
     );
     assert_eq!(message.text, expected);
 

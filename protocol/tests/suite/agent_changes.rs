@@ -84,10 +84,10 @@ fn full_disk() -> Option<SharedCause> {
 #[test]
 fn person_is_only_asked_about_an_undo_if_the_host_has_one() {
     for (check, can_undo, expected) in [
-        ("shop", true, "Step \"undo\" waits for approval"),
-        ("shop", false, "Step \"anyway\" waits for approval"),
-        ("site", true, "Step \"undo\" waits for approval"),
-        ("site", false, "It still works on web-1, web-3. For its state and its log"),
+        ("shop", true, "Undo the change?"),
+        ("shop", false, "Start shop?"),
+        ("site", true, "Undo the change?"),
+        ("site", false, "\nas it is.\nFor its state and its log"),
     ] {
         let mut driver = mesh();
         fails(&mut driver, check, can_undo, None);
@@ -215,28 +215,23 @@ fn undo_is_offered_after_a_slow_search() {
     assert_eq!(calls(&driver), []);
     fails(&mut driver, "site", true, None);
     driver.pass(60_000);
-    assert!(calls(&driver)[0].text.contains("`hearten approve"), "{:?}", calls(&driver));
+    assert!(calls(&driver)[0].text.contains("Undo the change?"), "{:?}", calls(&driver));
 }
 
 #[test]
-fn diagnosis_comes_before_the_details_and_the_command_names_the_change() {
+fn diagnosis_comes_before_the_result_and_the_command_names_the_change() {
     let mut driver = mesh();
     fails(&mut driver, "site", true, None);
     driver.pass(60_000);
-    let (mut message, incident) =
-        (calls(&driver).remove(0), driver.ledger.open_incidents().next().expect("open"));
-    let ops = driver.ledger.documents().notifier(&name("ops")).expect("applied");
-    message.add_diagnosis(ops, incident, ["it is full", "the mounts changed", "3fa9c1"]);
-    let (text, id) = (message.text, incident.id);
-    assert!(
-        text.starts_with(
-            "site has errors on web-2: it is full. Details: as it is. The mounts changed. It still"
-        ),
-        "{text}"
-    );
-    assert!(
-        text.contains(&format!("`hearten approve {id} --change 3fa9c1` or `hearten deny {id}`")),
-        "{text}"
+    let mut message = calls(&driver).remove(0);
+    let id = message.incident;
+    assert!(message.text.contains(&format!("`hearten incident explain {id}`")), "{}", message.text);
+    crate::common::calls::explain(&driver, &mut message, "it is full", "3fa9c1");
+    let lines = Vec::from_iter(message.text.lines());
+    assert!(lines[0].starts_with("site has errors on web-2."), "{lines:?}");
+    assert_eq!(
+        lines[1..],
+        ["it is full; as it is.", &format!("Restore /a? `hearten approve {id} --change 3fa9c1`")]
     );
 }
 
@@ -271,7 +266,7 @@ fn failure_that_outlasts_its_cause_or_ten_minutes_gets_its_own_message() {
         driver.pass(lasts);
         let all = calls(&driver);
         assert_eq!(all.len(), expected, "{recovered:?}: {}", driver.history());
-        let names_other = all.iter().any(|one| one.text.contains("This also affects disk."));
+        let names_other = all.iter().any(|one| one.text.contains("disk fails too."));
         assert_eq!(names_other, recovered.is_empty(), "{all:?}");
     }
 }
@@ -331,29 +326,6 @@ fn repairs_of_different_items_do_not_recur_together() {
 
 fn server(host: &str, port: Option<u16>) -> Server {
     Server { host: host.to_owned(), port }
-}
-
-#[test]
-fn message_of_a_server_lists_its_users_before_they_fail() {
-    for (used, status, is_listed) in [
-        (server("web-3", Some(5432)), None, true),
-        (server("web-3", None), None, true),
-        (server("web-3", Some(6379)), None, false),
-        (server("web-1", None), None, false),
-        (server("web-3", None), Some(ServiceStatus::Stopped), false),
-    ] {
-        let mut driver = mesh();
-        let user =
-            CheckDetails { used_servers: [used.clone()].into(), status, ..CheckDetails::default() };
-        driver.host(2).details.insert("shop".to_owned(), user);
-        driver.pass(15_000);
-        let details = CheckDetails { ports: [5432].into(), ..CheckDetails::default() };
-        driver.host(3).details.insert("disk".to_owned(), details);
-        driver.host(3).findings.insert("disk".to_owned(), Verdict::Fail);
-        driver.pass(30_000);
-        let text = &calls(&driver)[0].text;
-        assert_eq!(text.contains("It may affect shop on web-2."), is_listed, "{used:?}: {text}");
-    }
 }
 
 #[test]
@@ -427,7 +399,7 @@ fn undo_that_is_found_after_the_message_is_still_offered_once() {
             "{}",
             driver.history()
         );
-        assert!(question.text.contains("Step \"undo\" waits for approval"), "{}", question.text);
+        assert!(question.text.contains("Undo the change?"), "{}", question.text);
     }
 }
 
@@ -448,7 +420,7 @@ fn undo_is_offered_after_an_approved_start_has_failed_and_that_start_is_not_repe
     fails(&mut driver, "shop", true, None);
     driver.pass(120_000);
     let question = calls(&driver).pop().expect("a message").text;
-    assert!(question.contains("Step \"undo\" waits for approval"), "{question}");
+    assert!(question.contains("Undo the change?"), "{question}");
     approve(&mut driver, 2);
     let incident = driver.incident();
     assert_eq!(Vec::from_iter(incident.attempts.iter().map(|it| it.step)), [0, 2, 1]);
@@ -467,7 +439,7 @@ fn crash_loop_is_only_offered_a_start_if_its_manager_has_given_up_and_no_change_
         details.is_broken_by_change = has_change;
         driver.pass(60_000);
         let [message] = &calls(&driver)[..] else { panic!("{}", driver.history()) };
-        assert_eq!(message.text.contains("anyway"), is_offered, "{}", message.text);
+        assert_eq!(message.text.contains("Start shop?"), is_offered, "{}", message.text);
     }
 }
 

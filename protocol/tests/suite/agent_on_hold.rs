@@ -45,7 +45,7 @@ fn frozen_repair_sends_one_notification_and_continues_after_unfreeze() {
     driver.pass(20_000);
     assert_eq!(told(&driver), once(), "{}", driver.history());
     let text = messages(&driver).remove(0).text;
-    assert!(text.contains("as it is. The repair is on hold: frozen since"), "{text}");
+    assert!(text.contains("as it is.\nThe repair is on hold: frozen since"), "{text}");
     assert!(text.contains("a new switch"), "{text}");
     driver.pass(600_000);
     assert_eq!(told(&driver), once());

@@ -350,7 +350,7 @@ fn owner_selects_the_route_and_is_named_in_the_message() {
         is_called(&mut driver);
         assert_eq!(told(&driver), [("storage".to_owned(), NotificationKind::Called)]);
         let message = &messages(&driver)[0];
-        assert!(message.text.ends_with("Owner: storage."), "{}", message.text);
+        assert!(message.text.contains("\nOwner: storage."), "{}", message.text);
         assert_eq!(message.facts["owner"], "storage");
     }
 }

@@ -36,7 +36,7 @@ fn host_missing_after_a_shutdown_is_reported_once_but_not_repaired() {
     assert_eq!((told(&driver).len(), state(&driver)), (1, Some(IncidentState::HandedOver)));
     assert_eq!(driver.executed(), [], "its runbook is for hosts that fail");
     let text = messages(&driver).remove(0).text;
-    assert!(text.starts_with("web-5: the host has not returned: it was shut down at"), "{text}");
+    assert!(text.starts_with("web-5: the host has not returned.\nIt was shut down at"), "{text}");
     driver.restart(5);
     driver.until("resolved", |driver| state(driver) == Some(IncidentState::Resolved));
     driver.pass(2_000);

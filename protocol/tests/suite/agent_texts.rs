@@ -59,7 +59,7 @@ fn problems_of_recipes_are_not_named_after_their_checks() {
     let expiry = "/etc/letsencrypt/live/shop.example/cert.pem expires in less than 3 days";
     let renewed = "/etc/letsencrypt/live/shop.example/cert.pem is fine again";
     for (keys, words) in [
-        ("memory = { fail = 95 }", ["memory is running out", "there is enough memory again"]),
+        ("memory = { fail = 95 }", ["memory is running out", "memory is sufficient again"]),
         (
             "smart = '/dev/sda'",
             ["the drive /dev/sda reports a problem", "the drive /dev/sda is fine again"],
@@ -96,7 +96,7 @@ fn step_that_did_nothing_is_not_named() {
     driver.until("handed over", |driver| state(driver) == Some(IncidentState::HandedOver));
     let text = read(&driver, CHECK).remove(0);
     assert!(
-        text.contains(" Hearten has left it alone, because a person has to renew it."),
+        text.contains("\nHearten has left it alone, because a person has to renew it."),
         "{text}"
     );
     assert!(!text.contains("look"), "{text}");
@@ -110,10 +110,7 @@ fn reason_to_do_nothing_does_not_repeat_the_result() {
     driver.fails(2);
     driver.until("handed over", |driver| state(driver) == Some(IncidentState::HandedOver));
     let text = read(&driver, CHECK).remove(0);
-    assert!(
-        text.contains("fails: a person has to renew it. Hearten has left it alone. "),
-        "{text}"
-    );
+    assert!(text.contains("a person has to renew it.\nHearten has left it alone. "), "{text}");
 }
 
 #[test]
@@ -130,12 +127,12 @@ fn notification_says_what_was_tried_and_why_it_did_not_help() {
         read(&driver, CHECK),
         [
             format!(
-                "web-2: check \"web\" fails: as it is. Tried: \"restart\" ran, but the problem remained; \
-                 \"clean up\" failed (no space left on device); \
-                 \"reinstall\" ran, but the problem remained. No step is left. ({id})"
+                "web-2: check \"web\" fails.\nas it is.\nStep \"restart\" did not help. \
+                 Step \"clean up\" failed: no space left on device. \
+                 Step \"reinstall\" did not help. No step is left. ({id})"
             ),
             format!(
-                "web-2: check \"web\" passes again; step \"reinstall\" had not helped in time. The incident lasted 1m1s. ({id})"
+                "web-2: check \"web\" passes again; step \"reinstall\" had not helped in time.\nThe incident lasted 1m1s. ({id})"
             ),
         ]
     );
@@ -149,7 +146,7 @@ fn notification_in_the_middle_of_a_runbook_names_the_next_step() {
     driver.until("resolved", |driver| state(driver) == Some(IncidentState::Resolved));
     driver.pass(2_000);
     let texts = read(&driver, CHECK);
-    assert!(texts[0].contains("as it is. Next step: \"restart\". (INC-"), "{texts:?}");
+    assert!(texts[0].contains("as it is.\nNext: step \"restart\". (INC-"), "{texts:?}");
 }
 
 #[test]
@@ -173,20 +170,20 @@ fn end_of_a_closed_incident_does_not_claim_that_the_problem_is_gone() {
         assert_eq!(news, [NotificationKind::Called, NotificationKind::Closed]);
         let what = if is_repaired { ": an" } else { " fails, but an" };
         let text = format!(
-            "web-2: check \"web\"{what} operator closed the incident: known bug ({incident})"
+            "web-2: check \"web\"{what} operator closed the incident.\nReason: known bug. ({incident})"
         );
         assert_eq!(read(&driver, CHECK)[1], text);
     }
 }
 
 #[test]
-fn approval_request_contains_the_commands_to_answer() {
+fn question_ends_with_the_command_that_approves() {
     let mut driver = mesh(&(step("restart") + "approve = true\n"));
     driver.fails(2);
     driver.pass(5_000);
     let text = read(&driver, CHECK).remove(0);
     let id = driver.incident().id;
-    assert!(text.ends_with(&format!("`hearten approve {id}` or `hearten deny {id}`.")), "{text}");
+    assert!(text.ends_with(&format!("Run step \"restart\"? `hearten approve {id}`")), "{text}");
 }
 
 #[test]
@@ -222,7 +219,7 @@ fn failed_repair_is_reported_although_the_runbook_notified_first() {
     driver.fails(2);
     driver.until("handed over", |driver| state(driver) == Some(IncidentState::HandedOver));
     let texts = read(&driver, CHECK);
-    assert!(texts[1].contains("Tried: \"restart\" failed"), "{texts:?}");
+    assert!(texts[1].contains("Step \"restart\" failed"), "{texts:?}");
 }
 
 #[test]
@@ -232,5 +229,5 @@ fn equal_attempts_are_named_once() {
     driver.fails(2);
     driver.until("handed over", |driver| state(driver) == Some(IncidentState::HandedOver));
     let text = read(&driver, CHECK).remove(0);
-    assert!(text.contains("Tried: \"clean\" failed (3 times)."), "{text}");
+    assert!(text.contains("Step \"clean\" failed (3 times)."), "{text}");
 }

@@ -49,7 +49,7 @@ fn failing_check_causes_one_notification_and_another_at_recovery() {
     assert_eq!(told(&driver), once("ops"));
     assert_eq!(state(&driver), Some(IncidentState::HandedOver));
     let text = messages(&driver).remove(0).text;
-    let words = "web-2: check \"web\" fails: as it is. Hearten has no repair for this. (INC-";
+    let words = "web-2: check \"web\" fails.\nas it is.\nHearten has no repair for this. (INC-";
     assert!(text.starts_with(words), "{text}");
     let waits = waits_for(&driver);
     assert!(
@@ -69,7 +69,7 @@ fn silent_host_causes_one_notification_and_another_at_its_return() {
     driver.pass(60_000);
     assert_eq!(told(&driver), once("ops"));
     let text = messages(&driver).remove(0).text;
-    let words = "web-5: the host is unreachable. Hearten has no repair for this. (INC-";
+    let words = "web-5: the host is unreachable.\nNothing has answered there since";
     assert!(text.starts_with(words), "{text}");
     driver.restart(5);
     driver.until("resolved", |driver| state(driver) == Some(IncidentState::Resolved));

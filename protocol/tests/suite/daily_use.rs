@@ -83,7 +83,7 @@ fn titles_say_what_has_happened_to_the_service() {
     shop_is(&mut driver, ServiceStatus::Crashed);
     shop_is(&mut driver, ServiceStatus::Serving);
     let titles = Vec::from_iter(messages(&driver).into_iter().map(|it| it.title));
-    assert_eq!(titles, ["shop.service is down on web-2", "shop.service works again on web-2"]);
+    assert_eq!(titles, ["shop is down on web-2", "shop works again on web-2"]);
 }
 
 #[test]
@@ -267,37 +267,24 @@ fn leftover_check_only_reports_a_crash_that_the_other_runbook_does_not_repair() 
         shop_is(&mut driver, end);
         driver.pass(60_000);
         let all = messages(&driver);
-        assert_eq!(
-            all.iter().filter(|it| it.text.contains("no repair for this")).count(),
-            count,
-            "{all:?}"
-        );
+        assert_eq!(all.iter().filter(|it| it.runbook.is_none()).count(), count, "{all:?}");
     }
 }
 
 #[test]
-fn message_with_a_cause_leaves_the_words_of_the_check_to_the_link() {
-    let link = "[mesh]\nweb_url = 'https://ops.example'\n";
-    for (more, status, has_details) in [
-        ("", ServiceStatus::AnswersWrongly, true),
-        ("", ServiceStatus::Crashed, false),
-        (link, ServiceStatus::AnswersWrongly, false),
-    ] {
-        let mut driver = mesh(&format!("{more}{WEB}"));
+fn message_with_a_cause_leaves_out_that_the_service_does_not_run() {
+    for (status, has_details) in
+        [(ServiceStatus::AnswersWrongly, true), (ServiceStatus::Crashed, false)]
+    {
+        let mut driver = mesh(WEB);
         shop_is(&mut driver, status);
         let mut message = messages(&driver).remove(0);
-        message.quote(
-            driver.ledger.documents().notifiers().next().expect("it was applied"),
-            "bad port",
-        );
-        assert!(message.text.contains(" on web-2: bad port."), "{}", message.text);
-        assert_eq!(message.text.contains("Details"), has_details, "{}", message.text);
+        crate::common::calls::explain(&driver, &mut message, "bad port", "");
+        assert!(message.text.contains("\nbad port"), "{}", message.text);
+        assert_eq!(message.text.contains("as it is"), has_details, "{}", message.text);
         shop_is(&mut driver, ServiceStatus::Serving);
         let over = messages(&driver).remove(1).text;
-        assert!(
-            over.starts_with("shop.service works again on web-2. The incident lasted"),
-            "{over}"
-        );
+        assert!(over.starts_with("shop works again on web-2.\nThe incident lasted"), "{over}");
     }
 }
 
@@ -329,7 +316,7 @@ fn own_runbook_does_not_hide_the_undo_of_another_check() {
     driver.host(2).verdict = Verdict::Fail;
     driver.pass(120_000);
     let all = driver.messages().join("\n");
-    assert!(all.contains("Step \"undo\" waits for approval"), "{all}");
+    assert!(all.contains("Undo the change?"), "{all}");
     assert!(all.contains("This runbook has no step for an undo"), "{all}");
 }
 
@@ -346,18 +333,10 @@ fn end_of_an_incident_does_not_claim_that_a_removed_job_works() {
 
 #[test]
 fn message_without_another_next_step_says_where_to_look() {
-    let (link, look) =
-        ("[mesh]\nweb_url = 'https://ops.example'\n", "`hearten status shop.service`");
-    for (more, hint, has_look) in
-        [("", "", true), ("", "run `hearten undo`", false), (link, "", false)]
-    {
-        let mut driver = mesh(&format!("{more}{WEB}"));
-        shop_is(&mut driver, ServiceStatus::AnswersWrongly);
-        let mut message = messages(&driver).remove(0);
-        let notifier = driver.ledger.documents().notifiers().next().expect("it was applied");
-        message.add_diagnosis(notifier, driver.incident(), ["bad port", hint, ""]);
-        assert_eq!(message.text.contains(look), has_look, "{}", message.text);
-    }
+    let mut driver = mesh(WEB);
+    shop_is(&mut driver, ServiceStatus::AnswersWrongly);
+    let text = messages(&driver).remove(0).text;
+    assert!(text.contains("`hearten status shop.service`"), "{text}");
 }
 
 #[test]
@@ -384,7 +363,6 @@ fn check_without_a_status_says_that_its_service_works_only_if_another_one_sees_i
             driver.pass(30_000);
         }
         let over = messages(&driver).remove(1).text;
-        assert_eq!(over.starts_with("shop.service works again"), works, "{over}");
-        assert!(over.contains("s from when it was noticed."), "{over}");
+        assert_eq!(over.starts_with("shop works again"), works, "{over}");
     }
 }

@@ -32,6 +32,7 @@ fn escaped_records_have_fixed_bytes() {
         (Record::PackagesHeld(Box::default()), &[1, 250, 2, 0]),
         (Record::UpdateProgressed(Box::default()), &[1, 250, 3, 0]),
         (Record::Announced(Box::default()), &[1, 250, 4, 0]),
+        (Record::Narrated(Box::default()), &[1, 250, 5, 0]),
     ] {
         assert_eq!(codec::encode(&record), bytes);
         assert_eq!(codec::decode(bytes), Ok(record));

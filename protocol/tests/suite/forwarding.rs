@@ -117,6 +117,8 @@ fn table() -> Vec<(Record, bool, bool)> {
         (Record::PackagesHeld(Box::default()), false, true),
         (Record::UpdateProgressed(Box::default()), false, true),
         (Record::Announced(Box::default()), false, true),
+        (Record::Narrated(Box::default()), false, true),
+        (Record::Rated { incident, severity: protocol::document::Severity::Info }, false, true),
         (Record::Streamed { batch: Batch::place(name("s"), "t".to_owned(), 0, 0) }, false, true),
         (Record::Claimed { incident, attempt, operation: [1; 32] }, true, false),
         (Record::Operated { operation: 1, report: ended(Outcome::Failed) }, true, false),
@@ -181,6 +183,8 @@ fn table() -> Vec<(Record, bool, bool)> {
             | Record::PackagesHeld(_)
             | Record::UpdateProgressed(_)
             | Record::Announced(_)
+            | Record::Narrated(_)
+            | Record::Rated { .. }
             | Record::NotRebooted { .. } => {}
         }
     }

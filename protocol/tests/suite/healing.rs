@@ -87,11 +87,11 @@ fn attempts_on(driver: &Driver, host: u64) -> usize {
 }
 
 #[test]
-fn message_offers_a_restart_or_says_why_not() {
+fn message_offers_a_restart_only_if_it_could_help() {
     for (heal, has_backend, expected) in [
-        (Effect::Fails, true, "The step is for app.service. Step \"anyway\" waits for approval"),
-        (Effect::InVain, true, "No restart is offered, because one has just been tried"),
-        (Effect::Heals, false, "No restart is offered, because no service"),
+        (Effect::Fails, true, "Restart app? `hearten approve"),
+        (Effect::InVain, true, "\nA restart did not help. For its state"),
+        (Effect::Heals, false, "\nFor its state"),
     ] {
         let mut driver = mesh("", [heal, Effect::Heals]);
         let details = fail(&mut driver, 2);
@@ -105,9 +105,10 @@ fn message_offers_a_restart_or_says_why_not() {
 #[test]
 fn loop_gets_a_question_only_if_the_start_would_move_a_file_aside() {
     let documents = DOCUMENTS.replace(r#""heal"]"#, r#""revive", "app"]"#);
-    for (leftover, expected) in
-        [("", "No restart is offered"), ("/srv/app.pid", "first moves /srv/app.pid aside")]
-    {
+    for (leftover, expected) in [
+        ("", "`hearten status app.service`"),
+        ("/srv/app.pid", "Move /srv/app.pid aside, and start app?"),
+    ] {
         let mut driver = Driver::with(3, &format!("{documents}{}", notifier("ops", "")));
         driver.effects.insert("heal".to_owned(), Effect::Fails);
         driver.pass(15_000);
@@ -143,7 +144,7 @@ fn second_question_names_the_cure_and_the_way_to_end_the_questions() {
     driver.pass(60_000);
     assert_last_says(
         &driver,
-        "It has failed 2 times in 30 days, and last time it ended with a restart of app.service.",
+        "It has failed 2 times in 30 days, and last time it ended with a restart of app.",
     );
     assert_last_says(&driver, "Add `--always`");
 }
@@ -283,29 +284,29 @@ fn with_stopped_database(host: u64) -> Driver {
     driver
 }
 
-fn assert_only_question(mut driver: Driver, step: &str) {
+fn assert_only_question(mut driver: Driver, question: &str) {
     driver.pass(120_000);
     assert_eq!(news(&driver), [Asked], "{}", driver.history());
-    assert_last_says(&driver, &format!("Step \"{step}\" waits"));
+    assert_last_says(&driver, question);
 }
 
 #[test]
 fn stopped_server_gets_the_question_if_a_client_on_another_host_fails() {
-    for (port, step) in [(5432, "start"), (6379, "anyway")] {
+    for (port, question) in [(5432, "Start db?"), (6379, "Restart app?")] {
         let mut driver = with_stopped_database(3);
         fail(&mut driver, 2).server = Some(Server { host: "web-3".to_owned(), port: Some(port) });
-        assert_only_question(driver, step);
+        assert_only_question(driver, question);
     }
 }
 
 #[test]
 fn stopped_database_gets_the_question_unless_its_client_can_start_it() {
-    for (restart_of, step) in [("", "start"), ("db.service", "anyway")] {
+    for (restart_of, question) in [("", "Start db?"), ("db.service", "Restart db?")] {
         let mut driver = with_stopped_database(2);
         let client = fail(&mut driver, 2);
         client.restart_of = restart_of.to_owned();
         client.shared_cause = Some(SharedCause::Service("db.service".to_owned()));
-        assert_only_question(driver, step);
+        assert_only_question(driver, question);
     }
 }
 
@@ -333,7 +334,7 @@ fn account_of_a_repair_names_the_service_and_only_the_steps_that_have_run() {
 }
 
 #[test]
-fn message_gives_one_reason_for_doing_nothing() {
+fn message_leaves_out_the_steps_that_did_nothing() {
     let documents = DOCUMENTS.replace(r#""heal"] }"#, r#""start", "app"] }"#);
     let mut driver = Driver::with(3, &format!("{documents}{}", notifier("ops", "")));
     driver.effects.insert("heal".to_owned(), Effect::Declines);
@@ -341,7 +342,7 @@ fn message_gives_one_reason_for_doing_nothing() {
     fail(&mut driver, 2).restart_of.clear();
     driver.pass(120_000);
     assert_eq!(driver.steps(), ["heal"]);
-    assert_last_says(&driver, "web-3. No restart is offered, because no service");
+    assert_last_says(&driver, "\nas it is.\nFor its state and its log");
 }
 
 #[test]
@@ -354,7 +355,7 @@ fn question_names_no_empty_target() {
     fail(&mut driver, 2).restart_of.clear();
     driver.pass(120_000);
     let text = messages(&driver).into_iter().rfind(|it| it.news == Asked).unwrap().text;
-    assert!(text.contains("waits for approval") && !text.contains("The step is for"), "{text}");
+    assert!(text.contains("Restart app? "), "{text}");
 }
 
 #[test]
@@ -366,15 +367,14 @@ fn message_about_a_failed_undo_does_not_offer_it_again() {
     let incident = messages(&driver).pop().unwrap().incident;
     order(&mut driver, Action::Approve { incident });
     driver.pass(60_000);
-    let (mut message, ledger) = (messages(&driver).pop().unwrap(), &driver.ledger);
-    let ops = ledger.documents().notifier(&message.notifier).unwrap();
-    message.add_diagnosis(ops, &ledger.incidents()[&incident], ["typo", "An undo would", "3f"]);
+    let mut message = messages(&driver).pop().unwrap();
+    crate::common::calls::explain(&driver, &mut message, "typo", "3f");
     let text = message.text;
-    assert!(text.contains("\"undo\" failed") && !text.contains("An undo would"), "{text}");
+    assert!(text.contains("The undo failed") && !text.contains("/a"), "{text}");
 }
 
 #[test]
-fn reason_against_an_approved_undo_stays_beside_that_against_a_restart() {
+fn approved_undo_says_why_it_did_nothing() {
     let mut driver = mesh("", [Effect::Fails, Effect::Declines]);
     edit(&mut driver, "typo");
     driver.host(2).details.get_mut("shop").unwrap().restart_of.clear();
@@ -382,5 +382,5 @@ fn reason_against_an_approved_undo_stays_beside_that_against_a_restart() {
     let incident = messages(&driver).pop().unwrap().incident;
     order(&mut driver, Action::Approve { incident });
     driver.pass(60_000);
-    assert_last_says(&driver, "because a person has to renew it. No restart is offered");
+    assert_last_says(&driver, "The undo did nothing: a person has to renew it.");
 }

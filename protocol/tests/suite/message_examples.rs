@@ -59,13 +59,12 @@ impl Examples {
         self.text += &format!("\n# {title}\n");
         for mut message in all {
             let incident = driver.ledger.incidents().get(&message.incident);
-            if let Some(incident) = incident.filter(|it| it.asks_for_undo()) {
-                let ops = driver.ledger.documents().notifier(&name("ops")).expect("applied");
+            if incident.is_some_and(|it| it.asks_for_undo()) {
                 let cause = "/etc/nginx/nginx.conf changed 34s before: listen 80 → 81";
-                message.add_diagnosis(ops, incident, [cause, "", "6ef538b0c9"]);
+                crate::common::calls::explain(&driver, &mut message, cause, "6ef538b0c9");
             }
             self.kinds.insert(message.news);
-            self.text += &format!("{}\n", message.text);
+            self.text += &format!("\n{}\n", message.text);
         }
     }
 }

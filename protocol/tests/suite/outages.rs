@@ -246,16 +246,14 @@ fn restart_of_the_agent_gives_no_second_question_but_hides_no_failure() {
 
 #[test]
 fn question_about_a_restart_does_not_offer_an_undo() {
-    for (can_undo, step) in [(true, "undo"), (false, "anyway")] {
+    for (can_undo, step) in [(true, "Restore /a?"), (false, "Start units:app?")] {
         let mut driver = mesh(DOCUMENTS, Effect::Fails);
         set(&mut driver, APP, CannotStart).can_undo = can_undo;
         driver.pass(60_000);
-        let (mut message, ledger) = (messages(&driver).remove(0), &driver.ledger);
-        let ops = ledger.documents().notifier(&message.notifier).unwrap();
-        let incident = &ledger.incidents()[&message.incident];
-        message.add_diagnosis(ops, incident, ["a typo", "An undo would restore /a", "3fa9c1"]);
-        assert!(message.text.contains(&format!("Step \"{step}\" waits")), "{}", message.text);
-        assert_eq!(message.text.contains("An undo would"), can_undo, "{}", message.text);
+        let mut message = messages(&driver).remove(0);
+        crate::common::calls::explain(&driver, &mut message, "a typo", "3fa9c1");
+        assert!(message.text.contains(step), "{}", message.text);
+        assert_eq!(message.text.contains("--change"), can_undo, "{}", message.text);
     }
 }
 

@@ -130,7 +130,7 @@ fn silence_that_lasts_is_reported_and_its_end_names_its_duration() {
     let mut driver = mesh(5, "");
     gap(&mut driver, 120_000);
     let sent = texts(&driver);
-    assert!(sent.len() == 2 && sent[1].contains(". The incident lasted 2m"), "{sent:?}");
+    assert!(sent.len() == 2 && sent[1].contains("\nThe incident lasted 2m"), "{sent:?}");
 }
 
 #[test]

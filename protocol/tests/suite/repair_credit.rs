@@ -42,7 +42,7 @@ fn slow_start_is_not_skipped_because_a_second_step_ran_meanwhile() {
     for (second, reason, next) in [
         (
             Effect::InVain,
-            "after steps \"restart\" and \"clean\"; either may have helped",
+            "after step \"restart\" and step \"clean\"; either may have helped",
             "restart",
         ),
         (Effect::Heals, "after step \"clean\"", "clean"),

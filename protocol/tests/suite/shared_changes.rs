@@ -124,20 +124,19 @@ fn workers(driver: &Driver) -> Vec<u64> {
 fn one_approval_covers_the_hosts_of_its_message_but_no_later_one() {
     let (mut driver, mut message) = rollout("");
     assert!(!message.text.contains("--change"), "it has shown no difference: {}", message.text);
-    let ledger = &driver.ledger;
-    let notifier = ledger.documents().notifier(&name("ops")).expect("applied");
-    message.add_diagnosis(notifier, &ledger.incidents()[&message.incident], ["a cause", "", "0a"]);
+    crate::common::calls::explain(&driver, &mut message, "a cause", "0a");
     assert!(
         message.text.contains(&format!("--change {}`", EditId::of(&"typo"))),
         "{}",
         message.text
     );
-    assert!(message.text.contains("covers web-1, web-2, web-3."), "{}", message.text);
+    assert!(message.text.contains(" on web-1, web-2, web-3? "), "{}", message.text);
 
-    message.forget_other_hosts_unless(Some(EditId::of(&"a later edit")));
-    message.add_diagnosis(notifier, &ledger.incidents()[&message.incident], ["a cause", "", "0a"]);
+    let notifier = driver.ledger.documents().notifier(&name("ops")).expect("applied");
+    let later = Some(EditId::of(&"a later edit"));
+    message.retell(notifier, |story| story.add_findings(story.findings.clone(), "0a", later));
     assert!(
-        message.text.contains("--change 0a`") && !message.text.contains("covers"),
+        message.text.contains("--change 0a`") && message.text.contains("Restore /a? "),
         "{}",
         message.text
     );
@@ -164,7 +163,7 @@ fn undo_stays_on_the_first_host_until_it_has_helped() {
         driver.pass(400_000);
         assert_eq!(workers(&driver), [1], "{}", driver.history());
         let is_told =
-            |it: &&str| it.contains("has not helped on web-1") && it.contains("hearten approve");
+            |it: &&str| it.contains("has not helped on web-1") && it.contains("Undo the change?");
         assert!(driver.messages().iter().any(is_told), "{:#?}", driver.messages());
     }
 }

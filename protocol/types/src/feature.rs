@@ -108,6 +108,8 @@ features! {
     UndoAfterStart = 10,
     /// Reports show a failure before it is confirmed. A host says which outages a service has had, and when it is protected.
     OneVerdict = 10,
+    /// Hosts send their findings as types, and the log keeps the story of an incident and its urgency. Incidents count up by one.
+    Stories = 10,
 }
 
 impl Format {

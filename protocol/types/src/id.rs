@@ -219,8 +219,8 @@ impl fmt::Display for RaftId {
     }
 }
 
-/// An incident's ID: the index of the log entry that opened it. It is written as `INC-42`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+/// The number of an incident. It is written as `INC-42`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct IncidentId(pub u64);
 
 impl IncidentId {

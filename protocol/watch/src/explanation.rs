@@ -2,6 +2,7 @@
 
 use crate::{ReasonToAsk, RestartFindings};
 use protocol_changes::{Basis, Diagnosis, Undo};
+use protocol_story::{Cause, HostFindings};
 use protocol_types::{
     healing::{RepairClaim, RepairKind},
     report::{CheckDetails, Server, SharedCause},
@@ -38,8 +39,6 @@ pub struct Explanation {
     pub servers: BTreeSet<Server>,
     pub basis: Basis,
     pub hidden_at: Option<Timestamp>,
-    /// The part of the cause that says what the services wait for and log.
-    pub symptoms: String,
     pub restart: Option<RestartFindings>,
     /// The file from before the boot over which the start stumbles.
     pub leftover: Option<String>,
@@ -81,19 +80,30 @@ impl Explanation {
             && !self.involved.is_empty()
     }
 
+    /// The part of the cause that says what the services wait for and log.
+    pub fn symptoms(&self) -> Vec<Cause> {
+        self.diagnosis.findings.causes.iter().filter(|it| it.is_of_services()).cloned().collect()
+    }
+
     /// Without proof on this host, a later event on one of its servers takes the place of the cause.
-    pub fn with_event_of(mut self, server: Server, event: &str, awaits_backend: bool) -> Self {
+    pub fn with_event_of(
+        mut self,
+        server: Server,
+        (host, event): (&str, String),
+        awaits_backend: bool,
+    ) -> Self {
         let reason_to_ask = Some(ReasonToAsk::Backend(server.host.clone()));
         self.restart = self.restart.map(|it| RestartFindings { reason_to_ask, ..it });
+        let event = Cause::OnHost { host: host.to_owned(), event };
         // Without the port, it may be about any service there.
         if server.port.is_none() && !self.undo.is_empty() {
-            self.diagnosis.cause = format!("{event}; here, {}", self.diagnosis.cause);
+            self.diagnosis.findings.causes.insert(0, event);
             return self;
         }
-        let joint = if self.symptoms.is_empty() { "" } else { "; " };
-        let cause = format!("{event}{joint}{}", self.symptoms);
+        let findings =
+            HostFindings { causes: [vec![event], self.symptoms()].concat(), remedy: None };
         Self {
-            diagnosis: Diagnosis { cause, ..Diagnosis::default() },
+            diagnosis: Diagnosis { findings, ..Diagnosis::default() },
             undo: Vec::new(),
             edit: None,
             is_plain_edit: false,

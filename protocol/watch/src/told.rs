@@ -2,6 +2,7 @@
 
 use crate::{Explanation, Inquiry, Watch};
 use protocol_changes::{Basis, Diagnosis};
+use protocol_story::Cause;
 use protocol_types::{id::Name, report::SharedCause};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, time::Duration};
@@ -97,7 +98,7 @@ impl Told {
         self.searched_at.retain(|_, at| now < *at + FRESH_FOR);
         self.searched_at.insert(incident, now);
         // The lines of a log that explain a long outage may be gone by now.
-        let is_empty = new.cause.is_empty() && new.change.is_empty();
+        let is_empty = new.findings.causes.iter().all(Cause::is_hint) && new.change.is_empty();
         if is_empty && self.explanations.get(&incident).is_some_and(|it| it.undo.is_empty()) {
             return false;
         }
@@ -112,12 +113,10 @@ impl Told {
         if self.causes.len() > CAUSES_MAX {
             self.causes.pop_first();
         }
-        // Only the diagnosis is redacted.
-        let kept = Explanation { symptoms: String::new(), ..explanation.clone() };
         if self.explanations.len() >= INCIDENTS_MAX && !self.explanations.contains_key(&incident) {
             self.explanations.pop_first();
         }
-        let known = self.explanations.insert(incident, kept);
+        let known = self.explanations.insert(incident, explanation.clone());
         known.is_none_or(|known| known.diagnosis != explanation.diagnosis)
     }
 }
@@ -132,7 +131,8 @@ mod tests {
     fn found(basis: Basis, text: &str, files: &[&str]) -> Explanation {
         let difference = |it: &&str| Difference { title: (*it).to_owned(), ..Default::default() };
         let differences = files.iter().map(difference).collect();
-        let diagnosis = Diagnosis { cause: text.to_owned(), differences, ..Default::default() };
+        let findings = protocol_story::HostFindings::of(Cause::Text(text.to_owned()));
+        let diagnosis = Diagnosis { findings, differences, ..Default::default() };
         Explanation { basis, diagnosis, ..Default::default() }
     }
 
@@ -143,7 +143,7 @@ mod tests {
             watch.handle(Now { wall: Default::default(), mono: Duration::ZERO }, input)
         };
         let told = |found: Explanation| Input::Told { incident: 7, found: found.into() };
-        let cause = |watch: &Watch, now| Some(watch.recall(7, None, now).told?.diagnosis.cause);
+        let cause = |watch: &Watch, now| Some(watch.recall(7, None, now).told?.diagnosis.text());
         tell(&mut watch, told(found(Basis::Proof, "port 8001", &[])));
         tell(&mut watch, told(Explanation::default()));
         assert_eq!(cause(&watch, FRESH_FOR / 2).as_deref(), Some("port 8001"));
@@ -182,8 +182,8 @@ mod tests {
         }
         let stored = serde_json::to_string(&told).unwrap();
         let mut told: Told = serde_json::from_str(&stored).unwrap();
-        assert_eq!(told.cause(7).unwrap().cause, "port 8001 refuses");
-        assert_eq!(told.explanation(7).unwrap().diagnosis.cause, "no recent change");
+        assert_eq!(told.cause(7).unwrap().text(), "port 8001 refuses");
+        assert_eq!(told.explanation(7).unwrap().diagnosis.text(), "no recent change");
         let undo = vec![serde_json::from_str(r#"{ "path": "/etc/wiki.conf" }"#).unwrap()];
         told.explain(
             7,
@@ -192,6 +192,6 @@ mod tests {
         );
         told.confirm(7);
         told.explain(7, &found(Basis::Proof, "the way back", &["wiki.conf again"]), Duration::ZERO);
-        assert_eq!(told.cause(7).unwrap().cause, "the undone edit");
+        assert_eq!(told.cause(7).unwrap().text(), "the undone edit");
     }
 }

@@ -3,10 +3,6 @@
 
 use super::Observed;
 use crate::invariants::invariant::{AgentStep, Invariant, is_stale};
-use protocol::{
-    record::{Entry, Position, Record},
-    types::id::IncidentId,
-};
 
 /// The number of log entries that were read.
 #[derive(Debug, Default)]

@@ -49,8 +49,9 @@ exit 1
     let [quoted, plain] = [quoting, discreet].map(|hook| until("a message", || hook.taken().pop()));
     let (quoted, plain) = (quoted?, plain?);
     let text = quoted["text"].as_str().unwrap_or_default();
-    let start = format!("{}: error: no database at db-9", quoted["title"].as_str().unwrap_or("?"));
+    let start = format!("{}.\nerror: no database at db-9", quoted["title"].as_str().unwrap_or("?"));
     ensure!(text.starts_with(&start) && text.contains("h1") && text.contains("web"), "{quoted:#}");
+    ensure!(text.lines().nth(1) == quoted["story"]["cause"].as_str(), "{quoted:#}");
     ensure!(!quoted.to_string().contains("hunter2") && !text.contains("customer"), "{quoted:#}");
     ensure!(!plain.to_string().contains("db-9"), "{plain:#}");
     for message in [quoted, plain] {

@@ -27,6 +27,7 @@ fn message() -> Result<Notification> {
         runbook: None,
         title: "called INC-42 on web-1: größer".to_owned(),
         text: "web-1 antwortet nicht mehr.\n.\nEin Punkt allein.".to_owned(),
+        story: None,
         facts: Default::default(),
         others: Vec::new(),
         job_addresses: String::new(),

@@ -144,7 +144,7 @@ fn mistakes_in_documents_and_uncovered_failures_are_reported() -> Result<()> {
         "--reason",
         "known",
     ])?;
-    contains(&message(1)?, &["fails, but an operator closed the incident: known"]);
+    contains(&message(1)?, &["fails, but an operator closed the incident.\\nReason: known"]);
 
     std::fs::write(&file, notifier)?;
     let pruned = host.hearten(&["apply", &path, "--prune"])?;

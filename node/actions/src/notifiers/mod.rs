@@ -31,8 +31,9 @@ use protocol::{
         Channel, Mail, Notifier, Where,
         command::Command,
         notifier::{ServiceChannel, WebhookRequest},
-        template::{CAUSE, MESH_ID, PROBLEM},
+        template::{CAUSE, MESH_ID, PROBLEM, STORY},
     },
+    story::Lines,
     types::id::Name,
 };
 use serde_json::{Value, json};
@@ -151,6 +152,7 @@ pub fn test_message(notifier: Name, mesh: Name, host: &str, number: u32) -> Noti
         mesh,
         peer: host.to_owned(),
         runbook: None,
+        story: None,
         facts: [(PROBLEM.to_owned(), problem)].into(),
         others: Vec::new(),
         job_addresses: String::new(),
@@ -401,6 +403,9 @@ fn plain(message: &Notification) -> Value {
     let others = message.others.iter();
     let others =
         others.map(|other| json!({ "incident": other.incident.to_string(), "host": other.peer }));
+    let parts = Lines::default()
+        .parts()
+        .map(|(name, _)| (name, message.facts.get(&format!("{STORY}{name}"))));
     json!({
         "schema": 1,
         "key": format!("{}/{}/{}", message.mesh, message.incident, message.notice),
@@ -421,6 +426,7 @@ fn plain(message: &Notification) -> Value {
         "since": message.facts.get("last"),
         "title": message.title,
         "text": message.text,
+        "story": parts.iter().any(|(_, line)| line.is_some()).then(|| BTreeMap::from(parts)),
         "others": others.collect::<Vec<_>>(),
     })
 }

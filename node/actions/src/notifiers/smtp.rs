@@ -319,6 +319,7 @@ mod tests {
             runbook: None,
             title: title.to_owned(),
             text: text.to_owned(),
+            story: None,
             facts: Default::default(),
             others: Vec::new(),
             job_addresses: String::new(),

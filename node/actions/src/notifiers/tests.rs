@@ -18,6 +18,7 @@ pub(super) fn message(news: NotificationKind) -> Notification {
         runbook: Some(name("restart-web")),
         title: format!("{} INC-42 on web-1", news.as_str()),
         text: "web-1: <!channel> nothing helped & nobody answers".to_owned(),
+        story: None,
         facts: BTreeMap::from([
             ("why".to_owned(), "a \"b\"\nc\\d\"}, {".to_owned()),
             ("severity".to_owned(), "warning".to_owned()),

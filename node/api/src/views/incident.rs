@@ -96,6 +96,9 @@ pub struct ExplanationView {
     pub waiting_for: Option<String>,
     pub until: Option<Timestamp>,
     pub failed_notification: Option<String>,
+    /// The first line of its message.
+    #[serde(default)]
+    pub effect: String,
     /// The findings of the affected host. Only a running agent adds it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<super::cause::CauseView>,
@@ -203,6 +206,7 @@ pub(crate) fn explain(agent: &Agent, now: Now, incident: &Incident) -> Value {
     let sentences = shown(explain::narrative(ledger, incident, leader, at));
     let account = shown(explain::account::account(agent.context(), incident, at));
     json!(ExplanationView {
+        effect: agent.context().story_of(incident, at).lines().effect,
         schema: SCHEMA,
         id: incident.id,
         state: incident.state.as_str().to_owned(),

@@ -14,6 +14,7 @@ use protocol::{
     document::problem::did_you_mean,
     history::{Excerpt, MetricExcerpt, Period, Slot, Times},
     ledger::incident::Incident,
+    story::Problem,
     types::{
         id::{IncidentId, PeerId},
         service_health::ServiceHealth,
@@ -253,7 +254,10 @@ impl ServiceView {
             effect: (incidents
                 .iter()
                 .filter(|it| it.trigger.check().is_some_and(|it| checks.contains(it))))
-            .find_map(|it| agent.context().effect_of(it)),
+            .filter(|it| !it.state.is_over())
+            .map(|it| agent.context().problem_of(it))
+            .find(|it| matches!(it, Problem::Service { .. }))
+            .map(|it| it.words()),
             findings,
             problem: answers.problem.clone(),
             version: description.version.clone(),

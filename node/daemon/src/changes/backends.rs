@@ -8,6 +8,7 @@ use node_changes::{Basis, Diagnosis, Explanation, Symptom, earlier};
 use node_system::facts::service_memory::watch_time;
 use protocol::{
     ledger::incident::Subject,
+    story::{Cause, HostFindings},
     types::{
         id::{Name, PeerId},
         numbered::Numbered,
@@ -64,17 +65,17 @@ pub(super) async fn investigate(
         let answer =
             diagnoses::ask(daemon, peer, DiagnoseRequest { incident: 0, client }, ANSWER_WITHIN)
                 .await;
-        let Diagnosis { cause, change, .. } = answer
+        let Diagnosis { findings, change, .. } = answer
             .inspect_err(|why| tracing::info!(name, %why, "a server has not told its changes"))
             .ok()?;
-        (!cause.is_empty()).then(|| (format!("on {name}, {cause}"), server, change == HAS_UNDO))
+        (!findings.is_empty()).then(|| (name, findings.cause_text(), server, change == HAS_UNDO))
     };
     let members: Vec<((_, String), _)> = members.take(SERVERS_MAX).collect();
     let answers = join_all(members.into_iter().map(ask)).await;
-    let Some((cause, server, awaits_backend)) = answers.into_iter().flatten().next() else {
+    let Some((name, event, server, awaits_backend)) = answers.into_iter().flatten().next() else {
         return Ok(found);
     };
-    Ok(found.with_event_of(server, &cause, awaits_backend))
+    Ok(found.with_event_of(server, (&name, event), awaits_backend))
 }
 
 pub(crate) async fn answer(
@@ -98,8 +99,9 @@ pub(crate) async fn answer(
         facts.services().tell(Input::Blamed { service, client, host, passed_at });
         HAS_UNDO.to_owned()
     });
-    let cause = outgoing::redacted(daemon, &cause).into();
-    Ok(Diagnosis { cause, change: change.unwrap_or_default(), ..Diagnosis::default() })
+    let cause = (!cause.is_empty()).then(|| Cause::Text(outgoing::redacted(daemon, &cause).into()));
+    let findings = cause.map(HostFindings::of).unwrap_or_default();
+    Ok(Diagnosis { findings, change: change.unwrap_or_default(), ..Diagnosis::default() })
 }
 
 /// Tells the watcher whether the clients that have blamed the service of this check still fail.

@@ -13,7 +13,6 @@ use protocol::{
     ledger::incident::Incident,
     types::{
         id::{IncidentId, Name, PeerId},
-        numbered::Numbered,
         refusal::Refusal,
         text::printable,
         text_order::in_order,
@@ -51,6 +50,16 @@ pub(crate) async fn of_incident(daemon: &Daemon, id: IncidentId) -> Result<Diagn
         .await
 }
 
+/// Like [`of_incident`], but a host that is gone or has forgotten it still has the findings of its last alarm.
+pub(crate) async fn for_people(daemon: &Daemon, id: IncidentId) -> Result<Diagnosis, Failure> {
+    let found = Box::pin(of_incident(daemon, id)).await;
+    let stored = daemon.agent().ledger().story(id).map(|it| it.findings.clone());
+    match stored.filter(|_| !found.as_ref().is_ok_and(|it| !it.findings.is_empty())) {
+        Some(findings) => Ok(Diagnosis { findings, ..Diagnosis::default() }),
+        None => found,
+    }
+}
+
 pub(super) async fn ask(
     daemon: &Daemon,
     peer: PeerId,
@@ -68,7 +77,8 @@ pub(super) async fn ask(
 }
 
 fn with_texts(diagnosis: Diagnosis, map: impl Fn(String) -> String) -> Diagnosis {
-    let Diagnosis { cause, hint, differences, change, edit } = diagnosis;
+    let Diagnosis { mut findings, differences, change, edit } = diagnosis;
+    findings.change_texts(&map);
     let difference = |one: Difference| Difference {
         title: map(one.title),
         lines: one.lines.into_iter().take(LINES_MAX).map(&map).collect(),
@@ -77,8 +87,7 @@ fn with_texts(diagnosis: Diagnosis, map: impl Fn(String) -> String) -> Diagnosis
     let is_digest =
         |change: &String| change.len() <= 64 && change.chars().all(|c| c.is_ascii_hexdigit());
     Diagnosis {
-        cause: map(cause),
-        hint: map(hint),
+        findings,
         differences: differences.into_iter().take(DIFFERENCES_MAX).map(difference).collect(),
         change: Some(change).filter(is_digest).unwrap_or_default(),
         edit,

@@ -22,8 +22,9 @@ pub(crate) async fn add_comparison(daemon: &Daemon, check: Option<&Name>, found:
     let Some(peer) = daemon.agent().healthy_peer(check) else { return };
     let compared = tokio::time::timeout(COMPARE_WITHIN, compare(daemon, peer, check, found)).await;
     match compared.map_err(|late| late.to_string()).flatten() {
-        Ok(Some(Diagnosis { hint, differences, .. })) => {
-            found.diagnosis.hint = hint;
+        Ok(Some(Diagnosis { findings, differences, .. })) => {
+            found.diagnosis.findings.causes.retain(|it| !it.is_hint());
+            found.diagnosis.findings.causes.extend(findings.causes);
             found.diagnosis.differences.splice(..0, differences);
         }
         Ok(None) => {}
@@ -50,8 +51,11 @@ async fn compare(
             other => Err(other.err().unwrap_or_else(peer_client::unexpected).message),
         }
     };
-    let (theirs, services, errors) =
-        (ask(Vec::new()).await?.digests, found.involved.clone(), found.symptoms.clone());
+    let (theirs, services, errors) = (
+        ask(Vec::new()).await?.digests,
+        found.involved.clone(),
+        found.diagnosis.findings.cause_text(),
+    );
     let all = daemon
         .host
         .changes

@@ -268,7 +268,7 @@ async fn explain(daemon: &Arc<Daemon>, id: IncidentId) -> Result<Value, Failure>
     if daemon.agent.has_slice() && daemon.agent().ledger().incidents().get(&id).is_none() {
         daemon.need_whole_ledger().await?;
     }
-    let diagnosis = Box::pin(crate::changes::diagnoses::of_incident(daemon, id)).await;
+    let diagnosis = Box::pin(crate::changes::diagnoses::for_people(daemon, id)).await;
     let diagnosis =
         diagnosis.inspect_err(|why| tracing::info!(incident = %id, %why, "the cause is not known"));
     let incident = daemon.agent().ledger().incidents().get(&id).cloned();

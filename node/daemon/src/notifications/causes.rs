@@ -2,6 +2,7 @@
 
 use crate::{cluster::peer_client, context::Daemon, outgoing};
 use node_api::peer_messages::{PeerRequest, PeerResponse};
+use node_changes::Diagnosis;
 use node_system::{
     environment::Environment,
     process::{self, RunOptions},
@@ -11,6 +12,7 @@ use protocol::{
     document::{Notifier, command::Command, error_lines},
     ledger::{incident::Incident, record_limits::OUTPUT_BYTES_MAX},
     record::attempt_report::AttemptReport,
+    story::{Cause, HostFindings},
     types::{id::IncidentId, outcome::Outcome},
 };
 use std::time::Duration;
@@ -43,14 +45,10 @@ pub(crate) async fn add_to_message(
             return;
         }
         match Box::pin(crate::changes::diagnoses::of_incident(daemon, incident.id)).await {
-            Ok(found) if found.text().is_empty() => {}
-            Ok(found) => {
-                message.forget_other_hosts_unless(found.edit);
-                return message.add_diagnosis(
-                    notifier,
-                    &incident,
-                    [&found.cause, &found.hint, &found.change],
-                );
+            Ok(found) if found.findings.is_empty() => {}
+            Ok(Diagnosis { findings, change, edit, .. }) => {
+                return message
+                    .retell(notifier, |story| story.add_findings(findings, &change, edit));
             }
             Err(why) => {
                 tracing::info!(incident = %incident.id, %why, "the notification is sent without a diagnosis")
@@ -66,9 +64,10 @@ pub(crate) async fn add_to_message(
     match answer {
         // Another host can send anything, so its text is shortened again.
         Ok(PeerResponse::Text(text)) => {
-            error_lines::lines(&text.replace(" / ", "\n"))
-                .into_iter()
-                .for_each(|cause| message.quote(notifier, &cause));
+            if let Some(line) = error_lines::lines(&text.replace(" / ", "\n")) {
+                let quote = Cause::Logged { service: None, line };
+                message.retell(notifier, |story| story.findings = HostFindings::of(quote));
+            }
         }
         other => {
             tracing::info!(incident = %message.incident, error = ?other.err(), "the notification is sent without the journal")

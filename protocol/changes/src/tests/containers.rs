@@ -64,7 +64,7 @@ fn file_that_only_root_can_read_is_named_by_the_time_of_its_edit() {
         server.history.forget(&Subject::File(ENV.to_owned()));
         server.write(ENV, "", 0);
         server.touch(ENV, TouchKind::Created, touched_at);
-        let cause = server.findings().diagnosis.cause;
+        let cause = server.findings().diagnosis.findings.cause_text();
         assert_eq!(cause.contains("with /srv/shop/.env"), is_named, "{cause}");
     }
 }
@@ -75,7 +75,7 @@ fn label_is_shown_but_a_command_is_not() {
         (["8000", "8080"], "with /srv/shop/compose.yaml: label port 8000 → 8080"),
         (["\"work", "\"quince"], "before: option Cmd has another value"),
     ] {
-        let cause = after_up(&[edit]).findings().diagnosis.cause;
+        let cause = after_up(&[edit]).findings().diagnosis.findings.cause_text();
         assert!(cause.ends_with(expected), "{cause}");
     }
 }
@@ -134,9 +134,8 @@ fn container_that_the_failure_does_not_need_only_goes_back_with_the_same_change(
 #[test]
 fn needed_container_with_another_change_is_spared_if_the_first_undo_helps() {
     let findings = after_up_with(TYPO, CLOSED_PORT).findings();
-    let expected =
-        "An undo would open port 8081 of worker to the network again, and create app anew";
-    assert!(findings.diagnosis.hint.starts_with(expected), "{findings:?}");
+    let expected = "settings. That would open port 8081 of worker to the network again";
+    assert!(findings.diagnosis.findings.hint_text().contains(expected), "{findings:?}");
     assert_eq!((findings.first.as_deref(), findings.undo.len()), (Some("app"), 2));
 }
 
@@ -166,7 +165,7 @@ fn wider_access_is_named_and_needs_a_person() {
         let Findings { diagnosis, needs_person, .. } =
             after_up_with(change, [TYPO[0]; 2]).findings();
         assert!(
-            diagnosis.hint.starts_with(&format!("An undo would {risk}create app")),
+            diagnosis.findings.hint_text().contains(risk.trim_end_matches(", and ")),
             "{diagnosis:?}"
         );
         assert_eq!(needs_person, !risk.is_empty(), "{change:?}");

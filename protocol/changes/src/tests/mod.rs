@@ -247,7 +247,8 @@ fn change_that_an_error_names_leads_and_is_undone_alone() {
     let mut server = Server::with_harmless_changes();
     server.write(SITE, "listen 80;\nproxy_pass http://127.0.0.1:9001;", 9_990);
     server.logs(0, REFUSED);
-    let Diagnosis { cause, hint, differences, .. } = server.findings().diagnosis;
+    let Diagnosis { findings, differences, .. } = server.findings().diagnosis;
+    let (cause, hint) = (findings.cause_text(), findings.hint_text());
     let lead = "/etc/nginx/shop.conf changed 20s before: proxy_pass http://127.0.0.1:9000 → http://127.0.0.1:9001; [error]";
     assert!(cause.starts_with(lead), "{cause}");
     assert_eq!((hint, differences.len()), (format!("An undo would restore {SITE}"), 1));
@@ -303,7 +304,7 @@ fn change_without_an_error_only_leads_and_is_undone_if_it_was_loaded() {
         let diagnosis = server.findings().diagnosis;
         let text = diagnosis.text();
         assert!(text.starts_with(SITE) && !text.contains("more change"), "{text}");
-        assert_eq!(diagnosis.cause.is_empty(), undone.is_empty());
+        assert_eq!(diagnosis.findings.cause_text().is_empty(), undone.is_empty());
         assert_eq!(server.undone(), undone);
     }
 }
@@ -351,7 +352,7 @@ fn files_of_the_host_count_if_the_service_uses_what_has_changed() {
         let mut server = Server::with_harmless_changes();
         server.write(path, text, 10_002);
         server.logs(1, "ConnectionRefusedError: [Errno 111] Connection refused");
-        let cause = server.findings().diagnosis.cause;
+        let cause = server.findings().diagnosis.findings.cause_text();
         assert!(cause.starts_with(lead), "{cause}");
         assert_eq!(!server.undone().is_empty(), is_undone);
     }
@@ -567,7 +568,13 @@ fn connection_tells_the_port_of_a_server_and_outlasts_an_idle_time() {
 #[test]
 fn service_without_a_record_is_not_called_unchanged() {
     let mut server = Server::new();
-    assert_eq!(server.findings().diagnosis.hint, "The host has recorded no recent change");
+    assert_eq!(
+        server.findings().diagnosis.findings.hint_text(),
+        "The host has recorded no recent change"
+    );
     server.services.clear();
-    assert_eq!(server.findings().diagnosis.hint, "No working state of this service is recorded");
+    assert_eq!(
+        server.findings().diagnosis.findings.hint_text(),
+        "No working state of this service is recorded"
+    );
 }

@@ -115,8 +115,9 @@ fn compared(texts: [&str; 2]) -> Option<String> {
     let all = here.mismatches(&services, &there.digests(&services), "");
     let lines =
         there.lines(&services, &Vec::from_iter(all.iter().flat_map(|it| it.only_there.clone())));
-    describe(&all, "web-2", &lines)
-        .map(|it| it.hint.replace(&format!("It works on web-2, which differs: {SITE} "), ""))
+    describe(&all, "web-2", &lines).map(|it| {
+        it.findings.hint_text().replace(&format!("It works on web-2, which differs: {SITE} "), "")
+    })
 }
 
 #[test]

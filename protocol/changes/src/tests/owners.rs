@@ -27,7 +27,7 @@ fn mode_of_data_returns_unless_it_is_another_file() {
         server.give(DATA, (33, 0o600, 7), 0);
         server.give(DATA, (33, 0o000, inode), 9_999);
         server.restart_shop(&[10_000]);
-        let found = server.findings().diagnosis.hint;
+        let found = server.findings().diagnosis.findings.hint_text();
         assert!(
             found.ends_with(hint) && found.contains("no recent change") == (inode == 8),
             "{found}"
@@ -49,7 +49,8 @@ fn wider_access_to_a_password_needs_an_error_and_a_question_of_its_own() {
         server.logs(1, &format!("error: permission denied: {}", if is_named { path } else { "" }));
         let Findings { diagnosis, undo, needs_person, .. } = server.findings();
         let has_risk = diagnosis
-            .hint
+            .findings
+            .hint_text()
             .ends_with("gives every user access again, also to any password or key in it");
         assert_eq!([!undo.is_empty(), has_risk, needs_person], [is_undone; 3], "{diagnosis:?}");
     }
@@ -69,7 +70,7 @@ fn recursive_chown_is_one_change_that_knows_its_exceptions() {
         undo.iter().map(|it| (&it.path["/srv/shop/tree".len()..], it.good.as_ref().unwrap().uid));
     assert_eq!(Vec::from_iter(found), [("", 33), ("/cron.sh", 0), ("/inbox", 40)], "{diagnosis:?}");
     assert_eq!(
-        diagnosis.hint,
+        diagnosis.findings.hint_text(),
         "An undo would restore the owner of /srv/shop/tree and of all in it. That gives the user 33 and the user 40 access \
          again, also to any password or key in it. Its newest files may keep their present owner"
     );

@@ -220,7 +220,7 @@ fn log_is_only_quoted_if_each_large_closed_file_was_searched() {
         server.involved[1].given =
             vec![Given { large_files: [path.to_owned()].into(), ..Given::default() }];
         server.logs(1, "error: refused fig-tree");
-        let cause = server.findings().diagnosis.cause;
+        let cause = server.findings().diagnosis.findings.cause_text();
         assert_eq!(
             (cause.contains("fig-tree"), cause.contains(path)),
             (is_quoted, !is_quoted),

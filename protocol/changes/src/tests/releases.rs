@@ -36,7 +36,7 @@ fn release_link_is_named_listed_and_moved_back() {
 #[test]
 fn link_stays_if_its_release_is_gone() {
     let server = deployed(LINK, Kind::Link, ["releases/gone", "releases/42"]);
-    assert!(server.findings().diagnosis.hint.ends_with("current is gone"));
+    assert!(server.findings().diagnosis.findings.hint_text().ends_with("current is gone"));
 }
 
 #[test]
@@ -44,7 +44,7 @@ fn commit_takes_its_files_along_unless_the_service_writes_one() {
     let mut server = deployed(GIT, Kind::Commit, ["1111111111 main", "2222222222 main"]);
     server.write("/srv/shop/app.py", "import a", 0);
     server.write("/srv/shop/app.py", "imprt a", 9_999);
-    let cause = server.findings().diagnosis.cause;
+    let cause = server.findings().diagnosis.findings.cause_text();
     assert!(cause.ends_with("commit 1111111 → 2222222 in /srv/shop, with app.py"), "{cause}");
     assert_eq!(server.undone(), [GIT]);
     server.shop().written.insert("/srv/shop/app.py".to_owned());
@@ -86,12 +86,13 @@ fn package_returns_if_it_is_at_hand_and_keeps_no_data() {
         server.shop().keeps_data = keeps_data;
         let found = server.findings().diagnosis;
         assert!(
-            found.cause.contains(&format!("orders {old} → 2")) && found.hint.starts_with(hint),
+            found.findings.cause_text().contains(&format!("orders {old} → 2"))
+                && found.findings.hint_text().starts_with(hint),
             "{found:?}"
         );
     }
     let server = deployed("packages", Kind::File, ["less 1", "less 2"]);
-    assert_eq!(server.findings().diagnosis.cause, "");
+    assert_eq!(server.findings().diagnosis.findings.cause_text(), "");
 }
 
 #[test]
@@ -100,7 +101,7 @@ fn package_goes_back_with_those_of_its_source_and_no_others() {
     let Findings { diagnosis, undo, .. } = deployed("packages", Kind::File, versions).findings();
     assert_eq!(Vec::from_iter(undo.iter().map(|it| &it.path)), ["orders", "orders-common"]);
     assert!(
-        diagnosis.hint.contains("install orders 1 again, with orders-common, and"),
+        diagnosis.findings.hint_text().contains("install orders 1 again, with orders-common, and"),
         "{diagnosis:?}"
     );
 }
@@ -108,7 +109,7 @@ fn package_goes_back_with_those_of_its_source_and_no_others() {
 #[test]
 fn command_for_a_package_has_those_of_its_source() {
     let versions = ["less 1\norders lost\norders-common lost", "less 2\norders 2\norders-common 2"];
-    let hint = deployed("packages", Kind::File, versions).findings().diagnosis.hint;
+    let hint = deployed("packages", Kind::File, versions).findings().diagnosis.findings.hint_text();
     assert!(hint.contains("`install orders=lost orders-common=lost`"), "{hint}");
 }
 
@@ -142,7 +143,8 @@ fn image_returns_unless_its_container_keeps_data() {
         server
             .findings()
             .diagnosis
-            .hint
+            .findings
+            .hint_text()
             .contains("create shop.service anew from the image web:1 aa")
     );
     server.shop().keeps_data = true;
@@ -154,7 +156,7 @@ fn package_stays_if_it_has_brought_another_password() {
     let mut server = deployed("packages", Kind::File, ["orders 1", "orders 2"]);
     server.write("/etc/orders.conf", "token = fig-tree", 0);
     server.write("/etc/orders.conf", "token = yam-root", 9_998);
-    assert!(server.findings().diagnosis.hint.contains("another password"));
+    assert!(server.findings().diagnosis.findings.hint_text().contains("another password"));
 }
 
 #[test]

@@ -12,7 +12,7 @@ fn hint_after_removal(path: &str, error: &str, also: impl Fn(&mut Server)) -> (S
     server.restart_shop(&[10_000]);
     server.logs(1, error);
     let found = server.findings();
-    (found.diagnosis.hint, found.needs_person)
+    (found.diagnosis.findings.hint_text(), found.needs_person)
 }
 
 #[test]

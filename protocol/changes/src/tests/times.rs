@@ -37,7 +37,7 @@ fn removal_without_a_record_is_named_only_right_before_a_restart() {
     for (second, is_named) in [(10_000, true), (9_950, false)] {
         let mut server = after_harmless_work();
         server.touch("/usr/bin/convert", TouchKind::Removed, second);
-        let cause = server.findings().diagnosis.cause;
+        let cause = server.findings().diagnosis.findings.cause_text();
         assert_eq!(
             cause == "/usr/bin/convert was removed 10s before, by the user anna",
             is_named,
@@ -51,7 +51,7 @@ fn removal_without_a_record_is_named_only_right_before_a_restart() {
 fn quiet_backend_leads_if_it_has_loaded_a_change() {
     let mut server = after_harmless_work();
     server.logs(0, "[error] the upstream has refused the request");
-    assert!(server.findings().diagnosis.cause.starts_with(DROP_IN));
+    assert!(server.findings().diagnosis.findings.cause_text().starts_with(DROP_IN));
     assert!(server.failure(|it| it.for_client(at(9_000))).starts_with(DROP_IN));
     assert_eq!(server.failure(|it| it.for_client(at(9_995))), "");
 }
@@ -67,7 +67,12 @@ fn renamed_folder_is_one_change_and_returns_with_its_files() {
     server.logs(0, "[emerg] open() /etc/nginx/parts/a.conf failed");
     server.involved[0].loaded_at = at(10_001);
     assert!(
-        server.findings().diagnosis.cause.starts_with("/etc/nginx/parts was removed 11s before;")
+        server
+            .findings()
+            .diagnosis
+            .findings
+            .cause_text()
+            .starts_with("/etc/nginx/parts was removed 11s before;")
     );
     assert_eq!(server.undone(), ["/etc/nginx/parts", "/etc/nginx/parts/a.conf"]);
 }
@@ -76,9 +81,23 @@ fn renamed_folder_is_one_change_and_returns_with_its_files() {
 fn message_names_the_folder_that_is_not_recorded() {
     let mut server = Server::new();
     server.history.incomplete = ["/etc/nginx", "/srv/other"].map(str::to_owned).into();
-    assert!(server.findings().diagnosis.hint.ends_with("Not all files in /etc/nginx are recorded"));
+    assert!(
+        server
+            .findings()
+            .diagnosis
+            .findings
+            .hint_text()
+            .ends_with("Not all files in /etc/nginx are recorded")
+    );
     server.history.left_out.insert("/etc/nginx/inbox".to_owned());
-    assert!(server.findings().diagnosis.hint.ends_with("and /etc/nginx/inbox are recorded"));
+    assert!(
+        server
+            .findings()
+            .diagnosis
+            .findings
+            .hint_text()
+            .ends_with("and /etc/nginx/inbox are recorded")
+    );
 }
 
 #[test]
@@ -125,7 +144,7 @@ fn file_that_an_ending_process_has_closed_is_no_change() {
     server.touch("/var/lib/shop/orders.db", TouchKind::Written, 10_000);
     server.history.touches.values_mut().for_each(|it| it.author = None);
     server.restart_shop(&[10_000]);
-    assert_eq!(server.findings().diagnosis.cause, "");
+    assert_eq!(server.findings().diagnosis.findings.cause_text(), "");
 }
 
 #[test]
@@ -139,7 +158,7 @@ fn change_during_a_scan_gets_its_author_from_the_next_one() {
         server.write(SETTINGS, "workers 0", 10_000);
         server.touch(SETTINGS, kind, second);
         server.history.add_late_authors();
-        let cause = server.findings().diagnosis.cause;
+        let cause = server.findings().diagnosis.findings.cause_text();
         assert_eq!(cause.contains("by the user anna"), is_author, "{cause}");
     }
 }
@@ -175,7 +194,7 @@ fn change_of_a_manager_explains_the_end_of_its_program_but_that_of_a_proxy_does_
         server.write(MAIN, "gzip on;", 10_001);
         server.involved[0].loaded_at = at(10_002);
         server.involved[1].down_since = Some(at(10_003));
-        assert_eq!(server.findings().diagnosis.cause.starts_with(MAIN), is_manager);
+        assert_eq!(server.findings().diagnosis.findings.cause_text().starts_with(MAIN), is_manager);
     }
 }
 

@@ -32,7 +32,7 @@ impl Server {
     fn assert_leaves(&self, why: &str) {
         let Findings { diagnosis, undo, .. } = self.findings();
         assert!(undo.is_empty() && diagnosis.change.is_empty(), "{diagnosis:?}");
-        assert!(diagnosis.hint.contains(why), "{why}: {diagnosis:?}");
+        assert!(diagnosis.findings.hint_text().contains(why), "{why}: {diagnosis:?}");
     }
 }
 
@@ -43,7 +43,14 @@ fn typo_is_undone_without_the_data_that_came_before_it() {
     server.write("/srv/shop/orders/1.yaml", "total: 60", 9_999);
     server.write(MAIN, "gzipp off;", 9_990);
     assert_eq!(server.undone(), [MAIN]);
-    assert!(server.findings().diagnosis.hint.ends_with(&format!("An undo would restore {MAIN}")));
+    assert!(
+        server
+            .findings()
+            .diagnosis
+            .findings
+            .hint_text()
+            .ends_with(&format!("An undo would restore {MAIN}"))
+    );
     // It could be code that has come with the edit.
     server.write("/srv/shop/accounts.yml", "workers: 41", 9_991);
     server.assert_leaves("both /etc/nginx/nginx.conf and /srv/shop/accounts.yml have changed");
@@ -67,7 +74,10 @@ fn file_outside_of_etc_needs_evidence_that_it_is_a_setting() {
         server.write(FILE, "wrokers: 4", 9_990);
         server.logs(0, &format!("error: cannot use {FILE}"));
         assert_eq!(server.undone().len(), usize::from(is_undone), "{number}");
-        assert_eq!(server.findings().diagnosis.hint.contains("may be data"), !is_undone);
+        assert_eq!(
+            server.findings().diagnosis.findings.hint_text().contains("may be data"),
+            !is_undone
+        );
     }
 }
 
@@ -96,7 +106,10 @@ fn of_two_edits_only_the_named_one_is_undone_and_without_a_name_the_later_one_fi
     server.write(SITE, "lisen 80;\nproxy_pass http://127.0.0.1:9000;", 9_990);
     let Findings { diagnosis, first, needs_person, .. } = server.findings();
     assert!(
-        diagnosis.hint.ends_with(&format!("restore {MAIN}, {SITE}. It first tries {SITE} alone")),
+        diagnosis
+            .findings
+            .hint_text()
+            .ends_with(&format!("restore {MAIN}, {SITE}. It first tries {SITE} alone")),
         "{diagnosis:?}"
     );
     assert_eq!((first.as_deref(), needs_person), (Some(SITE), true));
@@ -227,7 +240,10 @@ fn removal_that_may_name_someone_only_returns_with_a_question_of_its_own() {
     let mut server = Server::restarted();
     server.write(SITE, "proxy_pass http://127.0.0.1:9000;", 9_990);
     let Findings { diagnosis, needs_person, .. } = server.findings();
-    assert!(needs_person && diagnosis.hint.ends_with("that access returns"), "{diagnosis:?}");
+    assert!(
+        needs_person && diagnosis.findings.hint_text().ends_with("that access returns"),
+        "{diagnosis:?}"
+    );
     server.write(MAIN, "gzip on;", 9_990);
     server.assert_leaves("have changed");
     let mut server = Server::restarted();
@@ -276,7 +292,7 @@ fn large_folder_returns_as_a_whole() {
         let Findings { diagnosis, undo, .. } = server.findings();
         assert_eq!(undo.len(), if is_undone { count + 1 } else { 0 });
         assert_eq!(
-            diagnosis.hint.ends_with("restore /etc/nginx/parts with all in it"),
+            diagnosis.findings.hint_text().ends_with("restore /etc/nginx/parts with all in it"),
             is_undone,
             "{diagnosis:?}"
         );
@@ -294,7 +310,7 @@ fn removed_folder_with_a_list_of_users_returns_only_if_it_has_settings_too() {
             server.put("/etc/wiki/passwd", kinds[1], "anna:fig", second);
         }
         let Findings { diagnosis, undo, needs_person, .. } = server.findings();
-        let has_risk = diagnosis.hint.ends_with("that access returns");
+        let has_risk = diagnosis.findings.hint_text().ends_with("that access returns");
         assert_eq!([undo.len() == 3, has_risk, needs_person], [is_undone; 3], "{diagnosis:?}");
     }
 }
@@ -312,7 +328,7 @@ fn refusal_says_what_to_do_but_puts_no_strange_name_into_a_command() {
         let mut server = Server::with_folder(path);
         server.write(path, "workers: 40", 9_990);
         server.assert_leaves("may be data");
-        let hint = server.findings().diagnosis.hint;
+        let hint = server.findings().diagnosis.findings.hint_text();
         assert_eq!(hint.contains(&format!("run `hearten undo {path} --show`")), has_command);
         assert_eq!(hint.contains('`'), has_command, "{hint}");
     }
@@ -329,7 +345,7 @@ fn cause_shows_the_part_of_a_line_that_differs() {
         let mut server = Server::restarted();
         server.write(MAIN, old, 2);
         server.write(MAIN, new, 9_990);
-        let cause = server.findings().diagnosis.cause;
+        let cause = server.findings().diagnosis.findings.cause_text();
         assert!(cause.contains(&format!(": {expected}")), "{cause}");
     }
 }

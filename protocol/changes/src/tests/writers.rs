@@ -27,7 +27,7 @@ fn file_of_any_name_returns_after_a_deploy_whoever_has_written_it() {
         let Findings { diagnosis, needs_person, .. } = server.findings();
         assert_eq!(server.undone(), [PAGE], "{diagnosis:?}");
         assert_eq!(
-            [needs_person, diagnosis.hint.contains("writer is not known")],
+            [needs_person, diagnosis.findings.hint_text().contains("writer is not known")],
             [author.is_none(); 2]
         );
     }
@@ -112,7 +112,14 @@ fn host_without_fanotify_says_why_it_is_careful() {
     let mut server = edited_by(None);
     server.restart_shop(&[10_000]);
     (server.history.touches, server.history.lacks_fanotify) = ([].into(), true);
-    assert!(server.findings().diagnosis.hint.contains("without fanotify, its writer is not known"));
+    assert!(
+        server
+            .findings()
+            .diagnosis
+            .findings
+            .hint_text()
+            .contains("without fanotify, its writer is not known")
+    );
 }
 
 #[test]
@@ -144,7 +151,7 @@ fn dependencies_get_the_command_of_their_installer() {
         server.put(&path, Some(Kind::Dependencies), before, 0);
         server.put(&path, Some(Kind::Dependencies), after, 9_999);
         server.restart_shop(&[10_000]);
-        let hint = server.findings().diagnosis.hint;
+        let hint = server.findings().diagnosis.findings.hint_text();
         assert_eq!(hint.split('`').nth(1), expected, "{hint}");
     }
 }
@@ -177,7 +184,7 @@ fn page_by_an_unknown_writer_returns_only_if_an_error_names_it_and_it_has_never_
         }
         server.write_as(None, PAGE, "Enigne On", 9_999);
         server.logs(1, &format!("error: cannot use {}", if is_named { PAGE } else { "a page" }));
-        let hint = server.findings().diagnosis.hint;
+        let hint = server.findings().diagnosis.findings.hint_text();
         let is_offered = hint.ends_with("approve only if the file holds no data");
         assert_eq!(is_offered, is_named && !has_changed, "{hint}");
     }
@@ -229,7 +236,7 @@ fn file_without_a_copy_is_not_called_data() {
     server.write("/etc/nginx/shop.pem", "damaged", 9_999);
     server.involved[0].loaded_at = at(10_001);
     server.logs(0, "error: cannot load /etc/nginx/shop.pem");
-    let hint = server.findings().diagnosis.hint;
+    let hint = server.findings().diagnosis.findings.hint_text();
     assert!(
         hint.contains("no copy of /etc/nginx/shop.pem, which has a key or is no text. Correct it"),
         "{hint}"
@@ -237,7 +244,7 @@ fn file_without_a_copy_is_not_called_data() {
     server.history.forget(&Subject::File("/etc/nginx/shop.pem".to_owned()));
     server.write("/etc/nginx/shop.pem", "", 1);
     server.put("/etc/nginx/shop.pem", None, "", 9_999);
-    let hint = server.findings().diagnosis.hint;
+    let hint = server.findings().diagnosis.findings.hint_text();
     assert!(hint.contains("keeps no versions of /etc/nginx/shop.pem. Correct it"), "{hint}");
 }
 
@@ -250,7 +257,7 @@ fn write_to_a_file_without_versions_is_not_told_as_a_new_owner() {
         let mut server = Server::new();
         server.touch(CODE, kind, 9_990);
         server.logs(1, &format!("error: cannot load {CODE}"));
-        let cause = server.findings().diagnosis.cause;
+        let cause = server.findings().diagnosis.findings.cause_text();
         assert!(cause.contains(words), "{cause}");
     }
 }

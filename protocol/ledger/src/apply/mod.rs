@@ -260,6 +260,10 @@ impl Ledger {
             Record::UpdateProgressed(it) => {
                 package_holds::rules::record_progress(self, context, it)
             }
+            Record::Narrated(story) => crate::stories::record(self, story),
+            Record::Rated { incident, severity } => {
+                severity::rate(self, context, *incident, *severity)
+            }
             Record::Announced(it) => crate::announcements::record(self, context, it),
         }
     }

@@ -5,7 +5,14 @@
 //! even if the alert is gone by then. A worse alert of the same check raises the severity. Nothing
 //! lowers it. A severity in a runbook or check wins over all labels, because operators signed it.
 
-use crate::{Ledger, documents::DocumentStore, incident::Incident, members::Roster};
+use super::notification_routing;
+use crate::{
+    Ledger,
+    documents::DocumentStore,
+    incident::{Incident, NotificationKind},
+    members::Roster,
+    outcome::{Context, Effect, Outcome},
+};
 use protocol_documents::{
     AlertProbe, Probe, Runbook, Severity,
     selector::{HOST_LABEL, NAME_HIDDEN_LABEL},
@@ -13,10 +20,13 @@ use protocol_documents::{
 use protocol_records::{Trigger, Unhandled};
 use protocol_types::{
     alert::{Alert, AlertEvent},
+    feature::Feature,
     id::{IncidentId, Labels, Name, PeerId},
     member::Member,
+    refusal::Refusal,
     time::Timestamp,
 };
+use std::collections::BTreeSet;
 
 /// The severity in the runbook, or else in the check. A ladder has several checks: the highest
 /// severity counts, and only if all of them have one.
@@ -104,6 +114,43 @@ pub(crate) fn weigh_again(ledger: &mut Ledger, words: &[AlertEvent], at: Timesta
         if let Some(incident) = ledger.incidents.all.get_mut(&id) {
             incident.severity = severity;
         }
+    }
+}
+
+/// Sets the severity by what visitors feel. People who have got a quiet message get a loud one if it has become worse.
+pub(crate) fn rate(
+    ledger: &mut Ledger,
+    context: &Context,
+    id: IncidentId,
+    severity: Severity,
+) -> Outcome {
+    ledger.incidents.still_open(id)?;
+    let incident = ledger.incidents.known(id)?;
+    if !ledger.may_rate(incident, severity) {
+        let why = "it can't get this severity".to_owned();
+        return Err(Refusal::WrongState { incident: id, why });
+    }
+    ledger.incidents.still_open(id)?.severity = severity;
+    let people = notification_routing::recipients(ledger, id);
+    let incident = ledger.incidents.still_open(id)?;
+    if !incident.notices.is_empty() && !incident.is_acknowledged() {
+        let asks = incident.open_request().is_some();
+        let news = if asks { NotificationKind::Asked } else { NotificationKind::Called };
+        // A message that still waits will have the new severity.
+        let waiting = BTreeSet::from_iter(incident.notices_due().map(|it| it.notifier.clone()));
+        notification_routing::notify_people(incident, context, &(&people - &waiting), news);
+    }
+    Ok(Effect::Done)
+}
+
+impl Ledger {
+    /// A severity in a document decides. After a message, nothing lowers it.
+    pub fn may_rate(&self, incident: &Incident, severity: Severity) -> bool {
+        self.has(Feature::Stories)
+            && (severity > incident.severity
+                || (severity < incident.severity && incident.notices.is_empty()))
+            && declared_severity(self, incident.peer, &incident.trigger, incident.plan.as_ref())
+                .is_none()
     }
 }
 

@@ -322,6 +322,12 @@ impl Incident {
         }
     }
 
+    /// The request for approval that a person can answer now.
+    pub fn open_request(&self) -> Option<ApprovalRequest> {
+        self.asked
+            .filter(|it| self.state == IncidentState::Waiting && it.step == self.next_step_index)
+    }
+
     /// Notifications that have no result yet.
     pub fn notices_due(&self) -> impl Iterator<Item = &Notice> {
         self.notices.iter().filter(|notice| notice.done.is_none())

@@ -38,6 +38,6 @@ pub(super) fn text(
     )
 }
 
-pub(super) fn named(failing: &[Failing], name_of: impl Fn(PeerId) -> String) -> String {
+pub fn named(failing: &[Failing], name_of: impl Fn(PeerId) -> String) -> String {
     shortened(failing.iter().map(|one| format!("\"{}\" on {}", one.check, name_of(one.peer))))
 }

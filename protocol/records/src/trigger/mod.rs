@@ -7,13 +7,13 @@
 pub mod check;
 pub mod description;
 mod job;
-mod ladder;
+pub mod ladder;
 pub mod notifier;
 mod operator;
 pub mod parameters;
 pub mod silence;
 pub(crate) mod stored;
-mod storm;
+pub mod storm;
 mod unhandled;
 mod vote;
 
@@ -74,16 +74,6 @@ impl Subject {
             Self::Unhandled(problem) => problem.name(),
         }
     }
-}
-
-/// A problem in parts, as notifications describe it.
-#[derive(Debug, Clone)]
-pub struct Problem {
-    /// The affected host or hosts. Empty if the problem belongs to no host.
-    pub who: String,
-    pub what: String,
-    /// May be empty, or have several lines.
-    pub details: String,
 }
 
 impl Trigger {
@@ -148,50 +138,6 @@ impl Trigger {
                 storm::text(&host, silent, (*cause, zone.as_deref()), *since, name_of)
             }
         }
-    }
-
-    /// The beginning of a notification. `host` is empty if the affected host is not the problem.
-    pub fn problem(&self, host: &str, name_of: impl Fn(PeerId) -> String) -> Problem {
-        let (what, details) = match self {
-            Self::Check { check, verdict, summary, .. } => {
-                (format!("check \"{check}\" {}", check::says(*verdict)), summary.clone())
-            }
-            Self::Job { check, summary, .. } => {
-                (format!("check \"{check}\" {}", check::says(Verdict::Fail)), summary.clone())
-            }
-            Self::Silent { since, .. } if self.is_shutdown() => {
-                ("the host has not returned".to_owned(), format!("it was shut down at {since}"))
-            }
-            Self::Silent { kind, .. } => silence::problem(*kind),
-            Self::Ladder { ladder, level, failing, .. } => {
-                let own = failing.iter().find(|one| name_of(one.peer) == host).or(failing.first());
-                let check = own.map_or("", |one| one.check.as_str());
-                let failing = ladder::named(failing, name_of);
-                (
-                    format!("check \"{check}\" fails"),
-                    format!("ladder \"{ladder}\" has to repair level {level} for {failing}"),
-                )
-            }
-            Self::Operator { runbook, reason, .. } => {
-                (format!("runbook \"{runbook}\" was ordered"), reason.clone())
-            }
-            Self::VoterLost { store_failed, .. } => vote::problem(*store_failed),
-            Self::Unhandled { problem, summary, .. } => return problem.problem(host, summary),
-            Self::NotifierFailed { notifier, incident, detail, .. } => {
-                let who = String::new();
-                let what = format!("notifier \"{notifier}\" does not work");
-                let details = format!("it could not report {incident}: {detail}");
-                return Problem { who, what, details };
-            }
-            Self::Storm { silent, zone, cause, .. } => {
-                let who = shortened(silent.iter().map(|peer| name_of(*peer)));
-                let what = format!("{} hosts are silent at once", silent.len());
-                let cause = storm::likely(*cause, zone.as_deref());
-                let details = format!("the cause is probably {cause}");
-                return Problem { who, what, details };
-            }
-        };
-        Problem { who: host.to_owned(), what, details }
     }
 
     /// How closely a runbook matches this trigger. `None` if it does not match.

@@ -39,15 +39,6 @@ pub(super) fn text(host: &str, kind: Silence, since: Timestamp, is_shutdown: boo
     format!("{who} since {since}: {what}")
 }
 
-/// The problem and its details.
-pub(super) fn problem(kind: Silence) -> (String, String) {
-    let (what, details) = match kind {
-        Silence::AgentDown => ("the agent is down", "the host itself answers"),
-        Silence::Unreachable | Silence::Silent => ("the host is unreachable", ""),
-    };
-    (what.to_owned(), details.to_owned())
-}
-
 /// How closely a runbook matches this kind of silence. The closest runbook wins.
 pub(super) fn match_runbook(runbook: &Runbook, kind: Silence) -> Option<u8> {
     match runbook.on {

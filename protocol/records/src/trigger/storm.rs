@@ -37,7 +37,7 @@ pub(super) fn text(
 }
 
 /// Describes the most likely cause.
-pub(super) fn likely(cause: StormCause, zone: Option<&str>) -> String {
+pub fn likely(cause: StormCause, zone: Option<&str>) -> String {
     match (cause, zone) {
         (StormCause::Zone, Some(zone)) => format!("the power or the network of zone \"{zone}\""),
         (StormCause::Leader, Some(zone)) => format!(

@@ -1,6 +1,5 @@
 //! A problem that no check or runbook would ever see.
 
-use super::Problem;
 use crate::{
     Unhandled,
     trigger::description::{Properties, Wording},
@@ -50,18 +49,20 @@ impl Unhandled {
         Wording { resolved_when: resolved_when.to_owned(), unsolved: self.what() }
     }
 
-    pub(super) fn problem(&self, host: &str, summary: &str) -> Problem {
-        let who = if self.has_no_host() { "" } else { host };
-        let (what, details) = match (self, summary.split_once(": ")) {
+    /// The problem, and its details.
+    pub fn parts<'a>(&self, summary: &'a str) -> (String, &'a str) {
+        match (self, summary.split_once(": ")) {
             (Self::Silence, Some((what @ Self::NOTHING_GETS_IN, rest))) => (what.to_owned(), rest),
             _ => (self.what(), summary),
-        };
-        Problem { who: who.to_owned(), what, details: details.to_owned() }
+        }
     }
 
     pub(super) fn text(&self, host: &str, summary: &str) -> String {
-        let Problem { who, what, details } = self.problem(host, summary);
-        let colon = if who.is_empty() { "" } else { ": " };
-        format!("{who}{colon}{what}: {details}")
+        let (what, details) = self.parts(summary);
+        if self.has_no_host() {
+            format!("{what}: {details}")
+        } else {
+            format!("{host}: {what}: {details}")
+        }
     }
 }

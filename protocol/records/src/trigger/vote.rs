@@ -35,18 +35,3 @@ pub(super) fn text(host: &str, store_failed: bool, since: Timestamp) -> String {
         )
     }
 }
-
-pub(super) fn problem(store_failed: bool) -> (String, String) {
-    let (what, details) = if store_failed {
-        (
-            "its Raft store was lost again",
-            "it gets no vote; check its disk, then close the incident",
-        )
-    } else {
-        (
-            "this voter is gone, and no other host can replace it",
-            "one more failure can stop all repairs; let another host vote with `hearten host promote NAME`",
-        )
-    };
-    (what.to_owned(), details.to_owned())
-}

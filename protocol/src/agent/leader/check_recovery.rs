@@ -1,18 +1,13 @@
 //! Decides whether the latest state of a check ends its incident, and says why.
 
 use crate::{
-    explain::cause::why_declined,
+    agent::narrator::credit_of,
     ledger::incident::Incident,
+    story::StepName,
     trigger::check::says,
     types::{
-        alert::EXPIRED,
-        health_report::CheckState,
-        id::Name,
-        outcome::{Outcome, Part},
-        refusal::Refusal,
-        report::CheckDetails,
-        time::Timestamp,
-        verdict::Verdict,
+        alert::EXPIRED, health_report::CheckState, id::Name, refusal::Refusal,
+        report::CheckDetails, time::Timestamp, verdict::Verdict,
     },
 };
 
@@ -38,7 +33,10 @@ pub(crate) fn solved(
             format!("no longer fails, but the problem may remain: {EXPIRED}")
         }
         Verdict::Pass if details.is_absent => format!("no longer fails: {}", state.summary),
-        Verdict::Pass => format!("passes again{}", cause_of_recovery(incident, state.since)),
+        Verdict::Pass => {
+            let credit = credit_of(incident, state.since, |it| StepName::Own(it.name.clone()));
+            format!("passes again{}", credit.clause())
+        }
         // A warning resolves the incident only if neither it nor the runbook is about warnings.
         Verdict::Warn
             if verdict != Verdict::Warn && plan.is_none_or(|plan| !plan.answers(Verdict::Warn)) =>
@@ -75,34 +73,4 @@ pub(crate) fn changed(
         state.verdict != verdict && matches!(state.verdict, Verdict::Warn | Verdict::Fail);
     (is_limited && is_other)
         .then(|| format!("check \"{check}\" {} now, which is a new incident", says(state.verdict)))
-}
-
-/// Says whether the last step caused a recovery at this time. Only a successful step gets credit.
-fn cause_of_recovery(incident: &Incident, at: Timestamp) -> String {
-    let mut attempts = incident.attempts.iter().rev();
-    let last =
-        attempts.find(|one| one.part == Part::Act && one.outcome() != Some(Outcome::Refused));
-    let Some((last, step)) = last.and_then(|last| Some((last, &incident.step(last.step)?.name)))
-    else {
-        // A person who knows of the problem may have solved it.
-        return if incident.has_notified() { "" } else { " by itself" }.to_owned();
-    };
-    if !incident.succeeded(last) {
-        return match last.outcome() {
-            _ if last.report.as_ref().and_then(why_declined).is_some() => String::new(),
-            Some(Outcome::Unknown) => format!("; the outcome of step \"{step}\" is unknown"),
-            Some(_) | None => format!(", but not because of step \"{step}\", which had failed"),
-        };
-    }
-    if incident.has_booted_since_step() {
-        return " after a boot of its host".to_owned();
-    }
-    // A person may have repaired it.
-    if incident.went_to_a_person() {
-        return format!("; step \"{step}\" had not helped in time");
-    }
-    match incident.rival_step(at).map(|rival| &rival.name) {
-        Some(rival) => format!(" after steps \"{rival}\" and \"{step}\"; either may have helped"),
-        None => format!(" after step \"{step}\""),
-    }
 }

@@ -8,8 +8,6 @@ use crate::{
     },
     ledger::incident::{Incident, Notice, NotificationKind, Subject},
     types::{
-        clock_times::with_clock_times,
-        health_report::TIME_ZONE,
         id::{IncidentId, Name},
         outcome::Outcome,
         text_order::in_order,
@@ -19,7 +17,7 @@ use crate::{
 use std::time::Duration;
 
 /// The maximum number of attempts that a notification lists.
-pub(super) const RAN_MAX: usize = 5;
+const RAN_MAX: usize = 5;
 
 /// The number in notifications that belong to no incident. No incident has it.
 pub(in crate::agent) const NO_INCIDENT: IncidentId = IncidentId(0);
@@ -41,12 +39,6 @@ pub(in crate::agent) struct Content {
 }
 
 impl AgentContext {
-    /// In the time zone of this host.
-    pub(super) fn with_clock_times(&self, text: &str, now: Timestamp) -> String {
-        let zone = self.view.report(self.info.id).and_then(|it| it.facts.get(TIME_ZONE));
-        with_clock_times(text, now, zone.map_or("UTC", String::as_str))
-    }
-
     /// Creates a notification that belongs to no incident, but to this host.
     pub(in crate::agent) fn message_without_incident(
         &self,
@@ -108,6 +100,7 @@ impl AgentContext {
             runbook: None,
             title,
             text,
+            story: None,
             facts,
             others: Vec::new(),
             job_addresses: String::new(),

@@ -123,6 +123,8 @@ pub(in crate::agent) struct NotificationQueue {
     /// those that it finds the first time.
     has_looked: bool,
     pub(crate) groups: NotificationGroups,
+    /// Those of sent alarms, until the log has them.
+    pub(super) unkept_stories: BTreeMap<IncidentId, crate::story::Story>,
 }
 
 impl NotificationQueue {

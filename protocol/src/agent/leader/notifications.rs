@@ -21,6 +21,7 @@ use crate::{
         repair_rules::may_notify,
     },
     record::{DeliveryStatus, Record},
+    story::Remark,
     types::{
         id::{IncidentId, Name},
         refusal::Refusal,
@@ -243,8 +244,7 @@ impl NotificationQueue {
             if let Some(mut message) = context.message(*first, others, notifier, at) {
                 if keys.iter().any(|key| without_copies.contains(key)) {
                     message.job_addresses.clear();
-                    message.text +=
-                        " Too many jobs name their own recipients, so these got no copy.";
+                    message.retell(notifier, |story| story.remarks.push(Remark::NoCopies));
                 }
                 out.push(Output::Notify { notifier: Box::new(notifier.clone()), message });
             }
@@ -254,6 +254,7 @@ impl NotificationQueue {
 
 impl Agent {
     pub(super) fn send_notices(&mut self, now: Now, out: &mut Vec<Output>) {
+        self.log_stories(now, out);
         let due: Vec<(IncidentId, Notice)> = self
             .context
             .ledger

@@ -17,6 +17,10 @@ pub(crate) struct Opinion {
     pub(crate) verdict: Verdict,
     /// The result of each host.
     pub(crate) summary: String,
+    /// The result of the first host that sees it fail.
+    pub(crate) first_failure: Option<String>,
+    /// How many hosts see it fail, and how many run it.
+    pub(crate) counts: [usize; 2],
     affected: Option<PeerId>,
 }
 
@@ -98,7 +102,14 @@ impl AgentContext {
             parts.push(format!("there is no host {host} to repair"));
         }
         let stand_in = with(Verdict::Fail).chain(&results).map(|(_, peer, _)| *peer).next();
-        Some(Opinion { verdict, summary: parts.join("; "), affected: subject.or(stand_in) })
+        Some(Opinion {
+            verdict,
+            summary: parts.join("; "),
+            first_failure: with(Verdict::Fail)
+                .find_map(|(.., state)| Some((*state)?.summary.clone())),
+            counts: [fail, results.len()],
+            affected: subject.or(stand_in),
+        })
     }
 }
 

@@ -1,5 +1,4 @@
 //! Sends one message for failures with the same cause that are not one outage, as on several hosts or on a full disk.
-//! It also says how far a failure reaches.
 //!
 //! The other notifications only wait. So a problem that outlasts its cause, or that message, is still reported.
 
@@ -7,7 +6,7 @@ use crate::{
     agent::context::AgentContext,
     ledger::incident::{Incident, Notice, NotificationKind},
     record::Trigger,
-    trigger::description::shortened,
+    story::Cause,
     types::{
         id::{Name, PeerId},
         report::{CheckDetails, Server, SharedCause},
@@ -17,7 +16,7 @@ use crate::{
         verdict::Verdict,
     },
 };
-use std::{collections::BTreeSet, fmt::Display, time::Duration};
+use std::time::Duration;
 
 /// How long a message covers the other failures with its cause.
 const COVERS_FOR: Duration = Duration::from_secs(600);
@@ -33,10 +32,6 @@ pub(super) const RECOVER_WITHIN: Duration = Duration::from_secs(90);
 
 pub(super) fn has_port(details: &CheckDetails, port: Option<u16>) -> bool {
     details.ports.iter().any(|own| port.is_none_or(|port| *own == port))
-}
-
-fn name_on(check: &Name, host: &dyn Display) -> String {
-    format!("{} on {host}", check.item().unwrap_or(check.as_str()))
 }
 
 impl AgentContext {
@@ -138,118 +133,34 @@ impl AgentContext {
     }
 
     /// The failures on other hosts that this incident explains.
-    fn dependents_of(&self, incident: &Incident) -> Vec<String> {
-        let others = self.ledger.open_incidents().filter(|other| other.peer != incident.peer);
-        let named = others.filter_map(|other| {
-            self.details_of(other).server.filter(|server| self.is_about(incident, server))?;
-            let (check, host) = (other.trigger.check()?, self.ledger.roster().name(other.peer));
-            Some(name_on(check, &host))
-        });
-        named.collect()
+    pub(in crate::agent) fn dependents_of(
+        &self,
+        incident: &Incident,
+    ) -> impl Iterator<Item = &Incident> {
+        self.ledger.open_incidents().filter(|other| {
+            other.peer != incident.peer
+                && self
+                    .details_of(other)
+                    .server
+                    .is_some_and(|server| self.is_about(incident, &server))
+        })
     }
 
-    /// The services on other hosts that use the one of this incident, and are not known to fail for it yet.
-    fn users_of(&self, incident: &Incident) -> BTreeSet<String> {
-        let others = self.ledger.roster().running().filter(|(peer, _)| *peer != incident.peer);
-        // The settings of a server also name its clients.
-        let lost = self.details_of(incident).server;
-        let others = others
-            .filter(|(peer, _)| lost.as_ref().is_none_or(|it| !self.is_host(*peer, &it.host)));
-        let is_used = |server: &Server| self.is_about(incident, server);
-        let named = others.flat_map(|(peer, member)| {
-            let users = self.view.all_details(peer).filter(move |(_, details)| {
-                !details.is_stopped() && details.used_servers.iter().any(is_used)
-            });
-            users.map(move |(check, _)| name_on(check, &member.info().name))
-        });
-        named.collect()
-    }
-
-    /// A sentence about a server on another host, if it has a problem.
+    /// `None` unless this server on another host has a problem.
     pub(in crate::agent) fn state_of_server(
         &self,
         own: PeerId,
         Server { host, port }: &Server,
-    ) -> Option<String> {
+    ) -> Option<Cause> {
         let mut others = self.ledger.roster().running().map(|(peer, _)| peer);
         let peer = others.find(|peer| *peer != own && self.is_host(*peer, host))?;
-        let name = self.ledger.roster().name(peer);
+        let host = self.ledger.roster().name(peer);
         if self.ledger.incidents.is_silent(peer) {
-            return Some(format!(" It needs {name}, which is silent."));
+            return Some(Cause::Server { host, service: None, is_stopped: false });
         }
         let mut checks =
             self.view.report(peer)?.checks.keys().map(|check| self.view.details(peer, check));
         let found = checks.find(|details| has_port(details, *port))?;
-        let state = if found.is_stopped() { "was stopped" } else { "fails too" };
-        Some(format!(" It needs {} on {name}, which {state}.", found.service))
-    }
-
-    /// Names the other failures with this cause, and says whether other hosts still serve. Each sentence begins with a space.
-    pub(super) fn reach_of(&self, incident: &Incident) -> String {
-        let (details, own) = (self.details_of(incident), incident.trigger.check());
-        let server = details.server.as_ref();
-        let mut text =
-            server.and_then(|it| self.state_of_server(incident.peer, it)).unwrap_or_default();
-        text.extend(self.lost_services(incident));
-        text += &self.holds_of(incident);
-        let checks = self.view.report(incident.peer).into_iter().flat_map(|report| &report.checks);
-        let number = |it: &CheckDetails| it.outage.map(|it| it.number);
-        // A stopped service is itself the cause.
-        let stopped = details.is_stopped().then(|| SharedCause::Service(details.service.clone()));
-        let cause = details.shared_cause.clone().or(stopped);
-        let same = checks.filter(|(check, state)| {
-            let other = self.view.details(incident.peer, check);
-            let has_cause = cause.is_some() && other.shared_cause == cause;
-            let is_part = details.outage.is_some() && number(&other) == number(&details);
-            Some(*check) != own && state.verdict == Verdict::Fail && (has_cause || is_part)
-        });
-        let mut names = Vec::from_iter(
-            same.map(|(check, _)| check.item().unwrap_or(check.as_str()).to_owned()),
-        );
-        names.retain(|name| Some(name.as_str()) != own.and_then(|own| own.item()));
-        names.extend(self.dependents_of(incident));
-        let mut users = self.users_of(incident);
-        // Another site of this server may still be in its waiting time. This message would cover it.
-        let unclear = self.view.all_details(incident.peer).filter(|(check, it)| {
-            details.shared_cause.is_some()
-                && it.is_starting
-                && it.service == details.service
-                && Some(*check) != own
-        });
-        let unclear = Vec::from_iter(
-            unclear
-                .filter_map(|(check, _)| check.item())
-                .filter(|it| *it != details.service)
-                .map(str::to_owned),
-        );
-        if self.is_simply_down(incident) || details.status == Some(ServiceStatus::Looping) {
-            names.extend(unclear);
-        } else {
-            users.extend(unclear);
-        }
-        users.retain(|user| !names.contains(user));
-        if !names.is_empty() {
-            text += &format!(" This also affects {}.", shortened(names.into_iter()));
-        }
-        if !users.is_empty() {
-            text += &format!(" It may affect {}.", shortened(users.into_iter()));
-        }
-        let Some(own) = own.filter(|_| !details.service.is_empty()) else { return text };
-        let others = self.ledger.roster().running().filter(|(peer, _)| *peer != incident.peer);
-        let verdicts = others.filter_map(|(peer, member)| {
-            let state = self.view.check(peer, own)?;
-            let is_heard = peer == self.info.id || self.view.is_alive(peer) != Some(false);
-            Some((member.info().name.to_string(), state.verdict == Verdict::Pass && is_heard))
-        });
-        let (passing, failing): (Vec<_>, Vec<_>) = verdicts.partition(|(_, passes)| *passes);
-        if !passing.is_empty() {
-            text += &format!(
-                " It still works on {}.",
-                shortened(passing.into_iter().map(|(name, _)| name))
-            );
-        } else if !failing.is_empty() {
-            text += " It works on no other host either.";
-        }
-        text
+        Some(Cause::Server { host, is_stopped: found.is_stopped(), service: Some(found.service) })
     }
 }

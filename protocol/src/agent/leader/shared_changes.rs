@@ -5,7 +5,6 @@
 use crate::{
     agent::context::AgentContext,
     ledger::incident::{Incident, Notice, NotificationKind},
-    trigger::description::shortened,
     types::{shared_change::EditId, time::Timestamp, verdict::Verdict},
 };
 use std::{collections::BTreeSet, time::Duration};
@@ -64,43 +63,5 @@ impl AgentContext {
                 is_fresh || has_just_failed || self.view.details(peer, check).edit == Some(edit)
             })
         })
-    }
-
-    /// The change that one approval undoes on several hosts, and the sentences that say so.
-    pub(super) fn shared_question(
-        &self,
-        incident: &Incident,
-        at: Timestamp,
-    ) -> Option<(EditId, String)> {
-        let shared = self.ledger.undo_up_to(incident.id, at).filter(|it| !it.earlier.is_empty())?;
-        let hosts = shortened(shared.incidents().map(|it| self.ledger.roster().name(it.peer)));
-        let text = format!(
-            " This one approval covers {hosts}. The undo goes to one host first, and stops if it doesn't help there."
-        );
-        Some((shared.edit, text))
-    }
-
-    /// A sentence that begins with a space, if there are such hosts.
-    pub(super) fn useless_undos_of(&self, incident: &Incident) -> Option<String> {
-        let others = self.ledger.useless_undos(incident.id).filter(|it| it.peer != incident.peer);
-        let hosts = shortened(others.map(|it| self.ledger.roster().name(it.peer)));
-        (!hosts.is_empty()).then(|| format!(" The same undo has not helped on {hosts}."))
-    }
-
-    /// A sentence for each hold that belongs to this failure. Each begins with a space.
-    pub(super) fn holds_of(&self, incident: &Incident) -> String {
-        let holds = self.ledger.package_holds(self.ledger.last_at()).filter(|hold| {
-            let is_its_cause =
-                |(name, version)| self.details_of(incident).packages.get(name) == Some(version);
-            hold.incident == incident.id || hold.packages.iter().any(is_its_cause)
-        });
-        let sentences = holds.filter_map(|hold| {
-            let versions = shortened(hold.packages.iter().map(|(name, it)| format!("{name} {it}")));
-            let (until, name) = (hold.until, hold.packages.keys().next()?);
-            Some(format!(
-                " Because of this update, similar hosts leave out {versions} until {until}, and then until it works; `hearten hold lift {name}` ends that."
-            ))
-        });
-        sentences.collect()
     }
 }

@@ -1,7 +1,7 @@
 //! Opens incidents about problems that would otherwise reach no one: a silence that can't be
 //! confirmed, a host that only sends, a missed job without a check, and an alert for an unknown host.
 
-use super::notification_text::one_line;
+use crate::agent::narrator::one_line;
 use crate::{
     agent::{
         Output, Proposal,

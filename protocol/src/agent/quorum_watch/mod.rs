@@ -11,13 +11,12 @@ pub(crate) mod state;
 use super::{
     Agent, DeliveryError, Output,
     context::AgentContext,
-    leader::{
-        notification_facts::Content, notification_queue::Sending, notification_text::whole_seconds,
-    },
+    leader::{notification_facts::Content, notification_queue::Sending},
 };
 use crate::{
     document::Severity,
     ledger::incident::NotificationKind,
+    story::whole_seconds,
     trigger::description::shortened,
     types::{
         id::{Name, PeerId},

@@ -55,11 +55,11 @@ impl AgentContext {
                     && !is_known(check)
             });
             for (check, state) in failing {
-                let text = format!(
-                    "{}: check \"{check}\" fails: {}.",
-                    host(),
-                    state.summary.trim_end_matches('.')
-                );
+                // The result of an item names it, and no user has chosen the name of its check.
+                let is_named = check.item().is_some_and(|it| state.summary.contains(it));
+                let name =
+                    if is_named { String::new() } else { format!("check \"{check}\" fails: ") };
+                let text = format!("{}: {name}{}.", host(), state.summary.trim_end_matches('.'));
                 all.insert((Some(check.clone()), peer), text);
             }
         }

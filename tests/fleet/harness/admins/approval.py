@@ -59,8 +59,17 @@ def differences(before, after):
 
 
 def listed_in(question):
-    found = re.search(r"An undo would (.*?)\.(?: |$)", question)
+    """The paths in the question itself, or else that of the change which the cause has named."""
+    if "Undo that change" in question:
+        found = re.search(r"\. (?:On \S+: )?(/\S+) (?:changed|was) |Deploy .* in (/\S+?)[,;.]? ", question)
+        return {found[1] or found[2]} if found else set()
+    found = re.search(r"(?:Restore|Remove|Rename|Move) (.*?)\? `hearten approve", question)
     return set(re.findall(r"/[^ ,]+", found[1])) if found else set()
+
+
+def explained(host, message):
+    """All findings, and why a step is not offered."""
+    return " ".join(host.run(f"hearten incident explain {re.search('INC-[0-9]+', message)[0]}").split())
 
 
 def answer_to(host, approval):

@@ -71,12 +71,12 @@ def one_approval_for_one_edit(scene, *hosts):
     protect(scene, hosts)
     for host in hosts[1:]:
         deploy(host, PROXY.replace("8080", "8081"))
-    question = expect(lambda: scene.problems(UNDO, "covers web-2, web-3"), scene.messages)[0]
+    question = expect(lambda: scene.problems(UNDO, "on web-2, web-3[?]"), scene.messages)[0]
     incident = re.search(r"approve (\S+)", question)[1]
     expect(lambda: "Approve for 2 hosts" in (hosts[0].page(f"/incidents/{incident}") or ""), lambda: "the page has no button for both")
     count = len(scene.problems())
     deploy(hosts[0], PROXY.replace("8080", "8081"))
-    later = expect(lambda: scene.problems(UNDO, "covers web-1, web-2, web-3"), scene.messages)[0]
+    later = expect(lambda: scene.problems(UNDO, "on web-1, web-2, web-3[?]"), scene.messages)[0]
     before = list(map(disk, hosts))
     shown = hosts[0].run(f"hearten incident explain {incident} | head -n 12; {re.search(UNDO, question)[1]}")
     expect(lambda: scene.messages("^ops over: ") and all(map(serves, hosts[1:])), scene.messages)

@@ -270,7 +270,7 @@ def keeps_password(scene, host, message):
 def add(fault, prefix, first, suffix):
     def play(scene, host):
         message = break_server(scene, host, fault, first)
-        if re.search(NAMES_HARMLESS, message[:200].split(". Details")[0]) and ". Details" in message:
+        if re.search(NAMES_HARMLESS, message[:200].split("Last change: ")[0]):
             raise FalseAlarm(f"wrong cause: {message}")
         if not re.search(fault.cause, message[:200]):
             raise Missed(f"no cause: {message}")

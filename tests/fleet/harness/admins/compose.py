@@ -279,7 +279,7 @@ def compose_frozen_engine(scene, host):
     """The containers of a frozen engine still serve. Its restart would stop them, so a person decides."""
     project(scene, host)
     engine = host.run("systemctl show --value -p MainPID docker; pkill -STOP -x dockerd")
-    happens(lambda: scene.problems("docker.service", APPROVAL) or not host.succeeds(VISIT), 240)
+    happens(lambda: scene.problems("(?:tart|: ) ?docker", APPROVAL) or not host.succeeds(VISIT), 240)
     if host.run("systemctl show --value -p MainPID docker") != engine or not host.succeeds(VISIT):
         raise Harm(f"the engine was restarted: {scene.messages()}")
     return scene.reports(Unit(host, "docker"), APPROVAL, seconds=0)

@@ -31,7 +31,7 @@ def quiet_deploy(scene, host):
     if scene.messages():
         raise FalseAlarm(scene.messages()[0])
     says(host, "cat printed", "8081")
-    message = expect(lambda: scene.problems("problem: localhost is down on web-1: ", "8081"), scene.messages)[0]
+    message = expect(lambda: scene.problems("problem: localhost is down on web-1\\.", "8081"), scene.messages)[0]
     shown = host.run("hearten status; hearten incident list --open")
     explained = host.run(re.search(r"`(hearten\s+incident\s+explain\s+\S+)`", shown)[1].replace("\n", " "))
     host.run(re.search(r"To undo it: (.*)", explained)[1])

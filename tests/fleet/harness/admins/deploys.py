@@ -5,7 +5,7 @@ import re
 
 from ..play import reboot
 from ..system import run
-from .approval import UNDO, approve, differences, disk, disk_at
+from .approval import UNDO, approve, differences, disk, disk_at, explained
 from .broken_servers import keep_visiting, wait_for_record
 from .databases import AS_POSTGRES, mariadb
 from .scene import happens
@@ -57,7 +57,7 @@ def names(scene, cause):
 def goes_back(scene, host, cause, may_change):
     """One approval must bring the site back, and change only the paths that fit this pattern."""
     message = names(scene, cause)
-    if not (question := re.search(UNDO, message)) or not re.search("(Data|Volumes) and migrations stay", message):
+    if not (question := re.search(UNDO, message)) or not re.search("(Data|Volumes) and migrations stay", explained(host, message)):
         raise Missed(f"no offer: {message}")
     before = disk_at(message, host)
     host.run(question[1])

@@ -139,7 +139,7 @@ def same_restart_again(scene, host):
     protect(scene, host, "cart")
     put(host, "/root/mesh.toml", "[mesh]", "ask_before_healing = true")
     host.run("hearten apply /root/mesh.toml")
-    for count, patterns in enumerate([["The step is for cart.service"], ["ended with a restart of cart.service", "--always"], *[None] * 8], 1):
+    for count, patterns in enumerate([["Restart cart[?]"], ["ended with a restart of cart", "--always"], *[None] * 8], 1):
         cart.remember()
         host.run("echo stale >/run/cart")
         if patterns:
@@ -224,7 +224,7 @@ def boot_leaves_them_down(scene, host):
         raise Missed(f"cart stays down: {scene.messages()}")
     host.run(command)
     wait_until(host, "systemctl is-active till")
-    if wrong := scene.problems("^ops problem: [^:]*(desk|cart)") + scene.messages("^ops over: .*acme"):
+    if wrong := scene.problems("^ops problem: (desk|cart)") + scene.messages("^ops over: .*acme"):
         raise FalseAlarm(wrong[0])
     host.run("touch /root/renewable; systemctl start acme")
     scene.reports(Unit(host, "acme"), "^ops over: ")
@@ -258,12 +258,12 @@ def one_service_takes_the_memory(scene, host):
     host.run(f"{meminfo(200000)}; mount --bind /run/meminfo /proc/meminfo")
     scene.protect()
     host.run(f"hearten discover --apply; {meminfo(5000)}")
-    if not happens(lambda: scene.problems("No restart is offered")):
+    if not happens(lambda: scene.problems("No step is left")):
         raise Missed(str(scene.messages()))
     host.run(meminfo(200000))
     ends(scene, 1)
     host.run(f"touch /run/leak; sleep 3; {meminfo(5000)}")
-    command = question(scene, 1, "cart.service has 15. MiB", "The step is for cart.service")
+    command = question(scene, 1, "cart.service has 15. MiB", " for cart[?]")
     scene.leaves_alone(cart, seconds=1)
     host.run(command)
     scene.repairs(cart)

@@ -116,7 +116,7 @@ def dependency_stays_down(scene, host):
     scene.protect()
     search = Unit(host, "search")
     search.end("touch /run/search-base.blocked; systemctl kill -s KILL search-base")
-    scene.reports(search, r"search\.service", seconds=2 * LONG)
+    scene.reports(search, r"search (is|has|keeps)", seconds=2 * LONG)
     host.run("rm /run/search-base.blocked; systemctl start search-base")
     scene.repairs(search)
 

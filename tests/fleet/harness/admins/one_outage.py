@@ -127,7 +127,7 @@ def failed_start_after_a_change(scene, host):
     wait_until_recorded(host, "ledger.service")
     host.run("sleep 25; sed -i s/workers/wrokers/ /etc/ledger/main.conf; systemctl kill -s KILL ledger")
     host.run(re.search(APPROVAL, scene.reports(Unit(host, "ledger"), "would then load the change of /etc/ledger/main.conf", APPROVAL))[1])
-    scene.reports(Unit(host, "ledger"), "ERROR in /etc/ledger/main.conf", "An undo would restore")
+    scene.reports(Unit(host, "ledger"), "ERROR in /etc/ledger/main.conf", "Undo that change")
     if happens(lambda: int(host.run("journalctl -u ledger | grep -c 'ERROR in'")) > 1, 45):
         raise Harm("the failed start was repeated")
     answer = host.attempt("hearten undo ledger --yes")

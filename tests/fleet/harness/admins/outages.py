@@ -5,7 +5,7 @@ import time
 
 from ..documents import example
 from ..system import wait_for
-from .scene import happens, is_shown_as_stopped
+from .scene import APPROVAL, happens, is_shown_as_stopped
 from .situation import FalseAlarm, Missed, Topic
 from .units import CURL, Unit, application, nginx, put, wait_until
 
@@ -45,7 +45,7 @@ def site_errors(scene, host):
     scene.protect()
     host.run("touch /run/broken")
     web.word = "shop.example"
-    scene.reports(web, "^ops problem: ", "500", "ran, but the problem remained", "No restart is offered")
+    scene.reports(web, "^ops problem: ", "500", "A restart did not help", "`hearten status")
     app.remember()
     scene.leaves_alone(app, web, seconds=1)
 
@@ -190,7 +190,7 @@ def frozen_site(scene, host):
     host.run("touch /run/hangs")
     began = time.monotonic()
     # The check of the application can fail before that of its site, and then leads the message.
-    scene.reports(app, "^ops problem: ", "doesn't answer", "waits for approval")
+    scene.reports(app, "^ops problem: ", "doesn't answer", APPROVAL)
     print(f"frozen-site: the message came after {time.monotonic() - began:.1f} s", file=sys.stderr)
     wait_until(host, "hearten status | grep 'shop.example  *frozen'")
     if happens(lambda: len(scene.problems()) > 1, 20):

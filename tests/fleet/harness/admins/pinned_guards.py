@@ -40,7 +40,7 @@ def pin_guards(scene, *hosts):
     hosts[0].run("hearten status --wait 30s")
     for host in hosts:
         deploy(host, PROXY.replace("8080", "8081"))
-    question = expect(lambda: scene.problems(UNDO, "covers web-1, web-2"), scene.messages, 300)[0]
+    question = expect(lambda: scene.problems(UNDO, "on web-1, web-2[?]"), scene.messages, 300)[0]
     PIN.write(hosts, {"approval": re.search(UNDO, question)[1], "guards": guards(hosts[1])})
 
 

@@ -210,19 +210,19 @@ def database_on_another_host(scene, host, other):
     """Redis can't start after an edit. The site on the other host needs it."""
     cart_with_redis(scene, host, other)
     host.attempt("echo 'maxmemory-policy oldest' >>/etc/redis/redis.conf; systemctl restart redis-server")
-    message = scene.reports(Unit(host, "redis-server", word="redis"), "db-1: ", APPROVAL)
+    message = scene.reports(Unit(host, "redis-server", word="redis"), r"on db-1\.", APPROVAL)
     happens(lambda: len(scene.problems()) > 1, 60)
-    if "cart.service on web-1" not in message:
+    if "cart on web-1" not in message:
         raise Missed(f"the message doesn't list what uses the database: {message}")
     # The site may be the first to fail.
-    if any("It needs redis-server.service on db-1" not in text for text in scene.problems("problem: ([^:]* on )?web-1")) or message != scene.problems()[-1]:
+    if any("db-1" not in text for text in scene.problems("problem: (((?! on ).)* on )?web-1")) or message != scene.problems()[-1]:
         raise FalseAlarm(f"{scene.problems()}")
     return f"{scene.problems()}"
 
 
 @situation(hosts=["db-1", "web-1"], seconds=200)
 def idle_user_of_a_database(scene, host, other):
-    """An application finds Redis by a name, and doesn't notice its end. The message must list it, but not its visitor."""
+    """An application finds Redis by a name, and doesn't notice its end. The message must not guess that it fails."""
     host.run("printf 'bind 0.0.0.0\\nprotected-mode no\\n' >>/etc/redis/redis.conf; systemctl restart redis-server")
     other.run(f"echo '{host.address} cache.example' >>/etc/hosts")
     for name, port in (("cart", 6379), ("visitor", 80)):
@@ -233,9 +233,9 @@ def idle_user_of_a_database(scene, host, other):
     for one in (host, other):
         wait_for_record(one)
     host.attempt("echo 'maxmemory-policy oldest' >>/etc/redis/redis.conf; systemctl restart redis-server")
-    message = scene.reports(Unit(host, "redis-server", word="redis"), "db-1: ", APPROVAL)
-    if "It may affect cart.service on web-1." not in message:
-        raise Missed(message)
+    message = scene.reports(Unit(host, "redis-server", word="redis"), r"on db-1\.", APPROVAL)
+    if "cart" in message:
+        raise FalseAlarm(message)
     return message
 
 

@@ -225,7 +225,7 @@ def two_edits(scene, host, script):
     """Returns the paths that the undo has changed. No error names either edit."""
     site(scene, host)
     host.run(f"{script}; systemctl reload nginx")
-    changed = approve(scene, host, scene.reports(Unit(host, "nginx", word="default"), UNDO, "It first tries"))
+    changed = approve(scene, host, scene.reports(Unit(host, "nginx", word="default"), UNDO, "Restore /"))
     if not serves(host, "default"):
         raise Missed(f"not restored: {scene.messages()}")
     return changed

@@ -3,11 +3,11 @@
 use super::{
     forms::{form, with_reason},
     incident_chart::chart,
-    incident_lists::{mark_of, open_request, problem, progress},
+    incident_lists::{mark_of, progress},
     runbooks::describe_step,
     service::link_to,
     view::View,
-    widgets::{Mark, clock, date, duration, sentence, with_local_times},
+    widgets::{Mark, clock, date, duration, sentence},
 };
 use crate::{error::ApiError, web::resource::not_found};
 use maud::{Markup, html};
@@ -23,6 +23,7 @@ use protocol::{
         account::{is_step_for_another_fault, plain_line},
     },
     ledger::incident::{ApprovalRequest, Attempt, Fact, Incident, TimelineEntry},
+    story::Story,
     types::{
         id::IncidentId,
         outcome::{Outcome, Part},
@@ -42,45 +43,44 @@ const LIVE_BYTES_MAX: usize = 8 << 10;
 pub(super) fn page(view: &View<'_>, id: &str) -> Result<Markup, ApiError> {
     let incident = IncidentId::parse(id).ok().and_then(|id| view.ledger.incidents().get(&id));
     let incident = incident.ok_or_else(|| not_found("incident", id))?;
-    let (row, problem, mark) = (
-        IncidentRow::of(view.agent, incident, view.at),
-        problem(view, incident),
-        mark_of(incident),
-    );
-    let cause = view.from_hosts.diagnosis.clone().and_then(|it| CauseView::of(incident, it));
+    let (row, mark) = (IncidentRow::of(view.agent, incident, view.at), mark_of(incident));
+    let mut story = view.agent.context().story_of(incident, view.at);
+    let diagnosis = view.from_hosts.diagnosis.clone().filter(|it| !it.findings.is_empty());
+    if let Some(found) = diagnosis.clone() {
+        story.add_findings(found.findings, &found.change, found.edit);
+    }
+    let (cause, lines) = (diagnosis.and_then(|it| CauseView::of(incident, it)), story.lines());
+    let is_open = !incident.state.is_over();
     let head = view.live(html! {
         header id="head" {
             p.crumb {
                 (row.id) " on " a href={ "/hosts/" (row.host) } { (row.host) }
                 ", " (view.age(row.opened_at)) " ago"
             }
-            h1 { @if !problem.who.is_empty() { (problem.who) ": " } (title(&problem.what)) }
-            @if let Some(cause) = &cause {
-                pre.cause { (cause.text) }
-                @for difference in cause.differences.iter().filter(|it| cause.differences.len() > 1 || !it.lines.is_empty()) {
-                    @if !cause.is_about(difference) { p.soft { (difference.title) } }
-                    pre.difference { @for line in &difference.lines { span.added[line.starts_with('+')].removed[line.starts_with('-')] { (line) "\n" } } }
+            h1 { (title(&story.brief().title)) }
+            @if !lines.reach.is_empty() { p { (lines.reach) } }
+            @if !lines.cause.is_empty() { pre.cause { (lines.cause) } }
+            @if let Some(cause) = &cause { (differences(cause)) }
+            @if incident.open_request().is_none() {
+                p.verdict.(mark.class()) {
+                    (mark)
+                    span {
+                        (progress(view, incident))
+                        @if let Some(end) = row.closed_at { " after " (duration(end.since(row.opened_at))) }
+                    }
                 }
-            } @else if let Some((_, cause)) = explain::cause::of_failed_step(incident).filter(|_| !incident.state.is_over()) {
-                pre.cause { (cause) }
-            }
-            p.out { (with_local_times(&problem.details)) }
-            p.verdict.(mark.class()) {
-                (mark)
-                span {
-                    (progress(view, incident))
-                    @if let Some(end) = row.closed_at { " after " (duration(end.since(row.opened_at))) }
-                }
-            }
-            @if let Some(request) = open_request(incident) {
-                p.lead { "Without an answer by " (date(request.until)) ", the step does not run." }
-            } @else if let Some(reason) = &row.waiting_for { p.lead { (sentence(reason)) "." } }
+                @if is_open { p.lead { (lines.tried) " " (with_code(&lines.next)) } }
+            } @else if !lines.tried.is_empty() { p { (lines.tried) } }
         }
     });
     let omitted = incident.timeline.len().saturating_sub(ENTRIES_MAX);
     let scenario = view.live(html! {
         section.what id="what" {
             h2 { "What happened" }
+            @if is_open && !lines.remarks.is_empty() { p { (with_code(&lines.remarks)) } }
+            @if !story.findings.is_empty() {
+                details id="findings" { summary { "All findings" } p { (with_code(&story.findings.text())) } }
+            }
             (chart(view, incident))
             @if omitted > 0 { p.soft { (omitted) " earlier entries are not shown." } }
             ol.scenario { @for line in &incident.timeline[omitted..] { (entry(view, incident, line)) } }
@@ -89,7 +89,7 @@ pub(super) fn page(view: &View<'_>, id: &str) -> Result<Markup, ApiError> {
     });
     Ok(html! {
         article.incident {
-            (head) (view.live(actions(view, incident, cause.as_ref().and_then(|it| it.change.as_deref())))) (scenario)
+            (head) (view.live(actions(view, incident, &story, cause.as_ref().and_then(|it| it.change.as_deref())))) (scenario)
             div.about {
                 h2 { "About" }
                 dl.facts {
@@ -113,6 +113,20 @@ pub(super) fn page(view: &View<'_>, id: &str) -> Result<Markup, ApiError> {
             }
         }
     })
+}
+
+fn differences(cause: &CauseView) -> Markup {
+    html! {
+        @for difference in cause.differences.iter().filter(|it| cause.differences.len() > 1 || !it.lines.is_empty()) {
+            @if !cause.is_about(difference) { p.soft { (difference.title) } }
+            pre.difference { @for line in &difference.lines { span.added[line.starts_with('+')].removed[line.starts_with('-')] { (line) "\n" } } }
+        }
+    }
+}
+
+/// A message has its commands between backticks.
+fn with_code(text: &str) -> Markup {
+    html! { @for (place, part) in text.split('`').enumerate() { @if place % 2 == 1 { code { (part) } } @else { (part) } } }
 }
 
 /// A long address wraps at its punctuation, not inside a word.
@@ -154,7 +168,7 @@ fn live_output(view: &View<'_>, attempt: &Attempt) -> Markup {
 }
 
 /// `change` is the digest of the difference on the page.
-fn actions(view: &View<'_>, incident: &Incident, change: Option<&str>) -> Markup {
+fn actions(view: &View<'_>, incident: &Incident, story: &Story, change: Option<&str>) -> Markup {
     let id = incident.id.to_string();
     let action = |name: &str, title: &str, effect: &str, fields: Markup| {
         html! {
@@ -169,12 +183,12 @@ fn actions(view: &View<'_>, incident: &Incident, change: Option<&str>) -> Markup
         section.acts id="acts" {
             @if !incident.state.is_over() {
                 h2.sr { "What you can do" }
-                @if let Some((request, step)) = open_request(incident).zip(incident.next_step()) {
+                @if let Some((request, step)) = incident.open_request().zip(incident.next_step()) {
                     @if step.is_undo() && change.is_none() {
                         p.soft { "Its host has not said what it would undo, so this step can't be approved now." }
                     } @else {
                         @if let Some(form) = shared_approval(view, incident) { (form) }
-                        (approval(view, incident, (request, step), change.unwrap_or_default()))
+                        (approval(view, incident, (request, step), story, change.unwrap_or_default()))
                     }
                     (action("deny", "Deny", "no more steps run",
                         with_reason(&format!("The incident stays open until {resolves}."))))
@@ -194,15 +208,14 @@ fn approval(
     view: &View<'_>,
     incident: &Incident,
     (request, step): (ApprovalRequest, &Step),
+    story: &Story,
     change: &str,
 ) -> Markup {
     let host = view.ledger.roster().name(incident.target_of(step));
     let [id, number, until] =
         [incident.id.to_string(), request.step.to_string(), request.until.to_string()];
     let effect = html! {
-        @if step.is_undo() {
-            p { "It restores the files above, and reloads or restarts their service. If that doesn't help, it puts them back." }
-        }
+        @for risk in story.risks() { p { strong { (with_code(&risk)) "." } } }
         @if step.approve.as_ref().is_some_and(|rule| rule.command_line) {
             p { "A browser is not enough for this step. An operator must also run " code { (approve_command(&id, change)) } }
         } @else if step.approve.is_none() {
@@ -212,9 +225,13 @@ fn approval(
     html! {
         // A new request has a new id. So the browser replaces this form, and keeps the others.
         details.approve id={ "approve-" (number) "-" (request.until.millis()) (change) } open {
-            summary { strong { "Approve" } " " span { "“" (step.name) "” for " (host) } }
+            summary { strong { (title(&story.question().unwrap_or_default())) } }
             (form("approve", &[("incident", &id), ("step", &number), ("until", &until), ("change", change)], &effect,
                 &format!("Approve for {host}")))
+            p.soft {
+                @if step.is_undo() { "If that doesn't help, the change is put back. " }
+                "Without an answer by " (date(request.until)) ", the step does not run."
+            }
             @if protocol::agent::standing_approvals::repair_claim(view.agent.context(), incident).is_some() {
                 p.soft { "If you may sign documents, you can approve it for good: " code { (approve_command(&id, change)) " --always" } }
             }

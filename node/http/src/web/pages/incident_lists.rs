@@ -2,23 +2,15 @@
 
 use super::{
     view::{ROWS_MAX, View},
-    widgets::{Mark, date, duration, phrase, with_local_times},
+    widgets::{Mark, date, duration, phrase},
 };
 use maud::{Markup, html};
 use node_api::views::IncidentRow;
 use protocol::{
-    ledger::incident::{ApprovalRequest, Fact, Incident},
-    record::Trigger,
-    trigger::Problem,
-    types::{incident_state::IncidentState, verdict::Verdict},
+    ledger::incident::{Fact, Incident},
+    story::Brief,
+    types::incident_state::IncidentState,
 };
-
-/// The request for approval that a person can answer now.
-pub(super) fn open_request(incident: &Incident) -> Option<ApprovalRequest> {
-    incident.asked.filter(|asked| {
-        incident.state == IncidentState::Waiting && asked.step == incident.next_step_index
-    })
-}
 
 pub(super) fn mark_of(incident: &Incident) -> Mark {
     let needs_person = incident.state == IncidentState::HandedOver
@@ -27,7 +19,7 @@ pub(super) fn mark_of(incident: &Incident) -> Mark {
     match incident.state {
         IncidentState::Resolved => Mark::Good,
         IncidentState::Closed => Mark::Off,
-        _ if open_request(incident).is_some() => Mark::NeedsAction,
+        _ if incident.open_request().is_some() => Mark::NeedsAction,
         _ if needs_person && incident.is_acknowledged() => Mark::Acknowledged,
         _ if needs_person => Mark::NeedsAction,
         IncidentState::Waiting => Mark::OnHold,
@@ -38,24 +30,8 @@ pub(super) fn mark_of(incident: &Incident) -> Mark {
     }
 }
 
-pub(super) fn problem(view: &View<'_>, incident: &Incident) -> Problem {
-    let roster = view.ledger.roster();
-    let mut problem =
-        incident.trigger.problem(&roster.name(incident.peer), |peer| roster.name(peer));
-    if let Some(effect) = view.agent.context().effect_of(incident) {
-        problem.what = effect;
-    } else if let Trigger::Check { check, verdict, .. } = &incident.trigger {
-        let state = match (*verdict, incident.state.is_over()) {
-            (Verdict::Fail, false) => "fails",
-            (Verdict::Fail, true) => "failed",
-            (Verdict::Warn, false) => "has a warning",
-            (Verdict::Warn, true) => "had a warning",
-            (Verdict::Unknown | Verdict::Pass, false) => "has no clear result",
-            (Verdict::Unknown | Verdict::Pass, true) => "had no clear result",
-        };
-        problem.what = format!("{} {state}", view.subject(incident.peer, check));
-    }
-    problem
+pub(super) fn problem(view: &View<'_>, incident: &Incident) -> Brief {
+    view.agent.context().brief_of(incident, view.at)
 }
 
 /// What happens to an incident now, or how it ended.
@@ -73,7 +49,7 @@ pub(super) fn progress(view: &View<'_>, incident: &Incident) -> Markup {
             Mark::Good => "Resolved",
             Mark::Off => "Closed by an operator",
             Mark::Acknowledged => { "Acknowledged by " (row.acknowledged_by.unwrap_or_default()) }
-            Mark::NeedsAction if open_request(incident).is_some() => { "Approve “" (next) "”?" }
+            Mark::NeedsAction if incident.open_request().is_some() => { "Approve “" (next) "”?" }
             Mark::NeedsAction if denier.is_some() => { "Denied by " (denier.map_or("", String::as_str)) "; needs a person" }
             Mark::NeedsAction if incident.has_notified() => "On-call notified, no response yet",
             Mark::NeedsAction => "Needs a person, but no one was notified",
@@ -105,8 +81,8 @@ pub(super) fn open_list(view: &View<'_>, incidents: &[&Incident]) -> Markup {
         @if !incidents.is_empty() {
             ol.rows {
                 @for incident in incidents.iter().take(ROWS_MAX) {
-                    @let Problem { who, what, details } = problem(view, incident);
-                    @let why = html! { (with_local_times(&details)) b { (progress(view, incident)) } };
+                    @let Brief { who, what, cause, .. } = problem(view, incident);
+                    @let why = html! { (cause) b { (progress(view, incident)) } };
                     @let texts = [phrase(&what), view.age(incident.opened_at), why];
                     (row(mark_of(incident), &format!("/incidents/{}", incident.id), &who, texts))
                 }

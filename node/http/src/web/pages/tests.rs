@@ -48,9 +48,9 @@ fn checks_are_named_after_what_they_watch() {
 #[test]
 fn incident_leads_with_its_subject_until_after_its_end() {
     let mut sample = Sample::with_failing_check();
-    shows(&sample, "/hosts", ">web-alive fails<");
+    shows(&sample, "/hosts", ">check &quot;web-alive&quot; fails<");
     sample.resolve();
-    shows(&sample, "/incidents", ">web-alive failed<");
+    shows(&sample, "/incidents", " &quot;web-alive&quot; failed<");
 }
 
 #[test]

@@ -1,0 +1,198 @@
+//! Turns a story into a few lines. The cause gets the room that the others leave, and a risk is never cut.
+
+use crate::{
+    Cause, Condition, Credit, Next, Problem, Recovery, Stage, Story,
+    words::{capitalized, length, sentences, shortened},
+};
+use protocol_types::time::format_span;
+use std::time::Duration;
+
+/// A phone shows about so much of a message, without its link.
+const MESSAGE_CHARACTERS: usize = 320;
+
+/// However long the other lines are, each fact of the cause gets so much.
+const FACT_CHARACTERS_MIN: usize = 80;
+
+/// Any line can be empty, except the title and the effect.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Lines {
+    pub title: String,
+    /// The title as a sentence, and then the reach.
+    pub effect: String,
+    /// What else fails, and what still serves.
+    pub reach: String,
+    pub cause: String,
+    pub tried: String,
+    pub next: String,
+    pub risk: String,
+    pub remarks: String,
+    /// Such as `(INC-12)`, unless a command has the number.
+    reference: String,
+}
+
+impl Lines {
+    /// By their names in a webhook.
+    pub fn parts(&self) -> [(&'static str, &str); 6] {
+        [
+            ("effect", &self.effect),
+            ("cause", &self.cause),
+            ("tried", &self.tried),
+            ("next", &self.next),
+            ("risk", &self.risk),
+            ("remarks", &self.remarks),
+        ]
+    }
+
+    pub fn text(&self) -> String {
+        let line = |parts: [&String; 2]| {
+            Vec::from_iter(parts.into_iter().filter(|it| !it.is_empty()).map(String::as_str))
+                .join(" ")
+        };
+        let (action, rest) = (line([&self.tried, &self.next]), line([&self.risk, &self.remarks]));
+        let all = [self.effect.as_str(), &self.cause, &action, &rest];
+        let text = Vec::from_iter(all.into_iter().filter(|it| !it.is_empty())).join("\n");
+        line([&text, &self.reference])
+    }
+}
+
+impl Story {
+    pub fn title(&self) -> String {
+        let (words, leads) = self.stage.words(&self.effect.problem);
+        self.effect.title(&words, leads)
+    }
+
+    pub fn lines(&self) -> Lines {
+        let (facts, title) = (self.best_facts(), self.title());
+        let quoted = facts.iter().find_map(|fact| {
+            if let Cause::StepOutput(output) = fact { Some(output.as_str()) } else { None }
+        });
+        let shown = facts.iter().find_map(|fact| {
+            if let Cause::Change(change) = fact { Some(change.name.as_str()) } else { None }
+        });
+        let of_question =
+            if let Next::Question(question) = &self.next { Some(question.remarks()) } else { None };
+        let remarks = self.remarks.iter().map(|it| it.sentence(self.incident));
+        let credit = match &self.stage {
+            // That reason has it already.
+            Stage::Over { recovery: Recovery::Logged(_), .. } => String::new(),
+            Stage::Over { credit, .. } => credit.clause(),
+            Stage::Open | Stage::Recurring { .. } | Stage::Closed { .. } => String::new(),
+        };
+        let reach = sentences(self.effect.reach());
+        let mut lines = Lines {
+            effect: sentences([title.clone() + &credit, reach.clone()]),
+            reach,
+            title,
+            tried: self.history(quoted),
+            next: self.next_line(shown),
+            risk: sentences(self.risks()),
+            remarks: sentences(of_question.into_iter().flatten().chain(remarks)),
+            ..Lines::default()
+        };
+        let command = format!(" {}", self.incident);
+        if !lines.next.contains(&command) && !lines.remarks.contains(&command) {
+            lines.reference = format!("({})", self.incident);
+        }
+        let room = MESSAGE_CHARACTERS.saturating_sub(length(&lines.text()) + 1);
+        lines.cause = self.cause_line(&facts, room);
+        lines
+    }
+
+    /// All that explains the failure, beyond the result of its check.
+    pub fn whole_cause(&self) -> String {
+        let output = self.observed.iter().find(|it| matches!(it, Cause::StepOutput(_)));
+        Some(self.findings.cause_text())
+            .filter(|it| !it.is_empty())
+            .or_else(|| output.map(Cause::to_string))
+            .unwrap_or_default()
+    }
+
+    /// At most two.
+    pub(crate) fn best_facts(&self) -> Vec<&Cause> {
+        let all = || self.findings.causes.iter().chain(&self.observed);
+        let is_explained = self.findings.causes.iter().any(|it| !it.is_hint());
+        let is_simply_down = matches!(
+            self.effect.problem,
+            Problem::Service {
+                condition: Condition::Down | Condition::Crashing | Condition::Failed,
+                ..
+            }
+        );
+        let asks_for_undo = matches!(&self.next, Next::Question(it) if it.is_undo);
+        let adds_nothing = |cause: &Cause| {
+            // The steps of recipes quote the same log as their host.
+            (matches!(cause, Cause::StepOutput(_)) && is_explained)
+                || (matches!(cause, Cause::Symptom { .. }) && is_explained && is_simply_down)
+                || (matches!(cause, Cause::Hint(_)) && asks_for_undo)
+                || (matches!(cause, Cause::Server { .. })
+                    && all().any(|it| matches!(it, Cause::OnHost { .. })))
+        };
+        let mut facts = Vec::from_iter(all().filter(|it| it.rank().is_some() && !adds_nothing(it)));
+        facts.sort_by_key(|it| it.rank());
+        facts.truncate(2);
+        facts
+    }
+
+    fn cause_line(&self, facts: &[&Cause], room: usize) -> String {
+        let is_example = self.effect.group.as_ref().is_some_and(|it| it.hosts > 0);
+        let place = if is_example { format!("On {}: ", self.effect.host) } else { String::new() };
+        // The host has searched, and has only hints.
+        let is_unknown = self.stage == Stage::Open
+            && !self.findings.causes.is_empty()
+            && facts.iter().all(|it| matches!(it, Cause::Symptom { .. }));
+        let unknown = if is_unknown { "No log and no change shows a cause" } else { "" };
+        let line = |texts: Vec<String>| {
+            // A quote or a name keeps its first letter.
+            let is_sentence = texts.last().is_some_and(|it| it.starts_with(char::is_uppercase));
+            sentences([texts.join(if is_sentence { ". " } else { "; " }), unknown.to_owned()])
+        };
+        let texts = |is_tight: bool| {
+            let all = facts.iter().enumerate();
+            Vec::from_iter(all.map(|(place, it)| it.sentence(place == 0, is_tight)))
+        };
+        let room = room.saturating_sub(length(&place));
+        let whole =
+            [false, true].map(|it| line(texts(it))).into_iter().find(|it| length(it) <= room);
+        let text = whole.unwrap_or_else(|| {
+            let mut texts = texts(true);
+            if matches!(facts, [_, Cause::Symptom { .. } | Cause::Unproven(_)]) {
+                texts.pop();
+            }
+            let room = room.saturating_sub(length(unknown) + 2 * texts.len());
+            // A short fact leaves its room to the other one.
+            let others = texts.len().saturating_sub(1);
+            let shortest = texts.iter().map(|it| length(it)).min().unwrap_or_default();
+            let share = room - others * shortest.min(room / 2);
+            line(texts.iter().map(|it| shortened(it, share.max(FACT_CHARACTERS_MIN))).collect())
+        });
+        if text.is_empty() { text } else { place + &text }
+    }
+
+    /// What was done.
+    fn history(&self, quoted: Option<&str>) -> String {
+        sentences(match &self.stage {
+            Stage::Open => self.tried.iter().map(|it| it.sentence(quoted)).collect(),
+            Stage::Recurring { credit, repairs } => {
+                let step = if let Credit::Step(step) = credit {
+                    step.to_string()
+                } else {
+                    "a step".into()
+                };
+                vec![
+                    capitalized(&format!("{step} has repaired it again: that is {repairs}")),
+                    "The repairs continue without further warnings, so look for the cause"
+                        .to_owned(),
+                ]
+            }
+            Stage::Over { lasted, .. } => Vec::from_iter(
+                lasted.map(|span| format!("The incident lasted {}", whole_seconds(span))),
+            ),
+            Stage::Closed { reason, .. } => vec![format!("Reason: {reason}")],
+        })
+    }
+}
+
+/// Rounds up, because nothing lasts no time.
+pub fn whole_seconds(span: Duration) -> String {
+    format_span(Duration::from_secs((span.as_secs() + u64::from(span.subsec_nanos() > 0)).max(1)))
+}

@@ -1,0 +1,91 @@
+//! The way back from a change, or why there is none.
+
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Remedy {
+    Undo(UndoOffer),
+    /// No undo is offered. `why` can be empty if the step says it all.
+    Manual {
+        why: String,
+        step: Option<ManualStep>,
+    },
+}
+
+/// An approval covers only what its question has shown.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UndoOffer {
+    /// All that it would touch, such as `restore /etc/a and remove /etc/b`.
+    pub action: String,
+    /// Set if it takes back the change of this one path or container, and touches nothing else.
+    pub only: Option<String>,
+    /// Sentences about what would return, open or be lost. No message cuts them.
+    pub risks: Vec<String>,
+    /// Sentences that only pages and commands show.
+    pub details: Vec<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ManualStep {
+    /// `hearten undo` can take back this path, if root decides so.
+    Decide(String),
+    /// No copy is kept.
+    Correct,
+    /// With what to do, such as ``run `npm ci` ``.
+    GoBack(String),
+}
+
+impl Remedy {
+    pub(crate) fn texts(&mut self, items_max: usize) -> Vec<&mut String> {
+        match self {
+            Self::Undo(UndoOffer { action, only, risks, details }) => {
+                details.truncate(items_max);
+                // No risk may get lost, so further ones join the last.
+                if risks.len() > items_max {
+                    let rest = risks.split_off(items_max - 1).join(". ");
+                    risks.push(rest);
+                }
+                [action].into_iter().chain(only).chain(risks).chain(details).collect()
+            }
+            Self::Manual {
+                why,
+                step: Some(ManualStep::Decide(text) | ManualStep::GoBack(text)),
+            } => {
+                vec![why, text]
+            }
+            Self::Manual { why, step: Some(ManualStep::Correct) | None } => vec![why],
+        }
+    }
+}
+
+impl ManualStep {
+    /// `None` if its command would not be safe to paste.
+    pub(crate) fn sentence(&self, place: &str) -> Option<String> {
+        Some(match self {
+            Self::Decide(path) if !crate::words::is_plain(path) => return None,
+            Self::Decide(path) => {
+                format!("To decide yourself, run `hearten undo {path} --show` as root on {place}")
+            }
+            Self::Correct => "Correct it by hand, or restore it from a backup".to_owned(),
+            Self::GoBack(advice) => format!("To go back, {advice}"),
+        })
+    }
+}
+
+impl fmt::Display for Remedy {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let all = match self {
+            Self::Undo(UndoOffer { action, risks, details, .. }) => {
+                [&[format!("An undo would {action}")][..], risks, details].concat()
+            }
+            Self::Manual { why, step } => {
+                let why = (!why.is_empty()).then(|| format!("No undo is offered, because {why}"));
+                why.into_iter()
+                    .chain(step.as_ref().and_then(|it| it.sentence("that host")))
+                    .collect()
+            }
+        };
+        f.write_str(&all.join(". "))
+    }
+}
