@@ -120,3 +120,25 @@ fn only_the_listed_rounds_are_decided_wrongly() {
     assert!(listed.is_empty(), "these are now right; remove them from wrong.txt: {listed:#?}");
     assert_eq!(count, WRONG_MAX, "the list may only shrink, and WRONG_MAX is its length");
 }
+
+/// After a change, run it with `HEARTEN_WRITE_FIXTURES=1`, and read the difference as someone who was just woken.
+#[test]
+fn alarms_of_recorded_outages_are_the_listed_ones_and_nine_of_ten_fit_a_phone() {
+    let alarm =
+        |it: &Round| Some((it.name.clone(), (it.event.clone(), it.causes.first()?.replay().1)));
+    let all = std::collections::BTreeMap::from_iter(
+        rounds().iter().filter(|it| it.cause.is_some()).filter_map(alarm),
+    );
+    let long = all.values().filter(|(_, text)| text.chars().count() > 320).count();
+    assert!(all.len() >= 50 && 10 * long <= all.len(), "{long} of {} are too long", all.len());
+    let text = String::from_iter(
+        all.iter().map(|(name, (event, text))| format!("# {name}: {event}\n{text}\n\n")),
+    );
+    let path = folder().join("alarms.txt");
+    if std::env::var_os("HEARTEN_WRITE_FIXTURES").is_some() {
+        fs::write(&path, &text).unwrap();
+    }
+    let expected = fs::read_to_string(path).unwrap();
+    text.lines().zip(expected.lines()).for_each(|(found, expected)| assert_eq!(found, expected));
+    assert_eq!(text.len(), expected.len());
+}

@@ -147,6 +147,7 @@ pub(super) fn record(check: &str, failure: &Failure, mut logs: BTreeMap<String, 
 #[cfg(test)]
 mod replay {
     use super::*;
+    use protocol::{story::*, types::id::IncidentId};
     use protocol_changes::{Findings, ServiceNow};
 
     /// The corpus has no answers to these questions.
@@ -203,7 +204,7 @@ mod replay {
     }
 
     impl CauseInputs {
-        /// Returns the findings, and the text of a message about them.
+        /// Returns the findings, and the alarm about them.
         pub(crate) fn replay(&self) -> (Findings, String) {
             let now = |one: &Involved| {
                 let Involved { name, down_since, loaded_at, logged, starts, orders, waiting } = one;
@@ -238,14 +239,31 @@ mod replay {
                 hosts: &Default::default(),
             };
             let findings = failure.findings();
-            let (cause, hint) = (
-                &findings.diagnosis.findings.cause_text(),
-                &findings.diagnosis.findings.hint_text(),
-            );
-            let parts = [cause, &self.summary, hint].into_iter().filter(|it| !it.is_empty());
-            let text = Vec::from_iter(parts.map(String::as_str)).join(". ");
-            let text = format!("check \"{}\" fails: {text}", self.check);
+            let text = self.alarm(&findings);
             (findings, text)
+        }
+
+        /// The corpus lacks the state of the service, and the steps.
+        fn alarm(&self, Findings { diagnosis, .. }: &Findings) -> String {
+            let name = self.check.split_once(':').map_or(self.check.as_str(), |it| it.1).to_owned();
+            let result = self.summary.strip_prefix(&format!("{name} "));
+            let (subject, text) =
+                (result.map(|_| name.clone()), result.unwrap_or(&self.summary).to_owned());
+            let question = Question { step: StepName::Undo, is_undo: true, ..Question::default() };
+            let next = match diagnosis.change.is_empty() {
+                true => Next::Person(Advice::Service(short_name(&name).to_owned())),
+                false => Next::Question(question.into()),
+            };
+            let problem = Problem::Service { name, condition: Condition::Down };
+            let mut story = Story {
+                incident: IncidentId(12),
+                effect: Effect { problem, host: "web-1".to_owned(), ..Effect::default() },
+                observed: vec![Cause::Symptom { subject, text }],
+                next,
+                ..Story::default()
+            };
+            story.add_findings(diagnosis.findings.clone(), &diagnosis.change, None);
+            story.lines().text()
         }
     }
 }

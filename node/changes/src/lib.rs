@@ -90,7 +90,7 @@ pub use holders::what_fills_disk;
 pub use investigation::Symptom;
 pub use protocol_changes::{
     Basis, Coverage, Diagnosis, Difference, HostNames, LocalUndo, Outlook, TimelineEvent, Undo,
-    UndoItem, UndoPreview, UndoRequest, comparison, earlier, loads_text,
+    UndoItem, UndoPreview, UndoRequest, comparison, earlier, loads_text, log_quote::last_words,
 };
 pub use protocol_watch::Explanation;
 pub use store::Store;

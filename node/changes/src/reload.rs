@@ -18,7 +18,7 @@ use node_system::{
     process::{self, CommandResult, RunOptions},
     services::{UnitService, uptime},
 };
-use protocol::document::{command::Command, error_lines};
+use protocol::document::command::Command;
 use protocol_changes::{Kind, Role, Service, Undo, log_lines};
 use protocol_watch::{
     gate::is_untouchable,
@@ -84,7 +84,7 @@ pub(super) async fn test(
     }
     let lines = lines.join("\n");
     let has_failed = matches!(ran.end, process::ExitReason::Exited(code) if code != 0);
-    Ok(has_failed.then(|| error_lines::excerpt(&lines).unwrap_or_else(|| ran.end.to_string())))
+    Ok(has_failed.then(|| crate::last_words(&lines).unwrap_or_else(|| ran.end.to_string())))
 }
 
 /// Makes a service use the restored files. Returns what it has done, if anything.

@@ -37,6 +37,7 @@ mod literals;
 mod local_undo;
 pub mod lockout;
 pub mod log_lines;
+pub mod log_quote;
 mod moved_data;
 mod naming;
 mod next_start;

@@ -20,9 +20,9 @@ const CONSEQUENCES: [&str; 5] =
     [" test failed", "Can't open PID file", "Failed at step ", "Aborting", "initialization failed"];
 
 /// Whether it is no error, whichever words it has: its level says so, or it is a frame of a stack trace.
-fn is_no_error(line: &str) -> bool {
+pub(crate) fn is_no_error(line: &str) -> bool {
     static FORM: LazyLock<Regex> = LazyLock::new(|| {
-        let level = r"^.{0,40}?(?:\[(?:Note|notice|info)\]|(?-u:\b)(?:NOTICE|INFO|DEBUG)(?-u:\b)|level=info)";
+        let level = r"^.{0,40}?(?:\[(?:Note|notice|info)\]|(?-u:\b)(?:NOTICE|INFO|DEBUG)(?-u:\b)|level=info)|^(?:info|debug): ";
         Regex::new(&format!(r"{level}|^at \S+ ?\(.*\)|^#[0-9]+ /")).expect("the tests use it")
     });
     FORM.is_match(line)
@@ -36,8 +36,10 @@ pub fn cleaned(line: &str) -> String {
         let php = r"\[[0-9]{2}-[A-Z][a-z]{2}-[0-9: ]+\]";
         let redis = r"^[0-9]+:[A-Z] [0-9]{2} [A-Z][a-z]{2} [0-9: .]+[#*-]";
         let nginx = r#"[0-9]+#[0-9]+:(?: \*[0-9]+)?|, (?:client|server): [^,]*|, (?:request|host|referrer): "[^"]*""#;
-        Regex::new(&format!(r"{time}|{php}|{apache}|{redis}|{nginx}|\[[0-9]+\]|^[^ ]+\.service: "))
-            .expect("the tests use it")
+        Regex::new(&format!(
+            r"{time}|{php}|{apache}|{redis}|{nginx}|\[[0-9]+\]|^[^ ]+\.service: |\([0-9]+\) :"
+        ))
+        .expect("the tests use it")
     });
     // A line in JSON can have a whole request, with its headers.
     static FIELD: LazyLock<Regex> = LazyLock::new(|| {
@@ -59,8 +61,12 @@ pub(crate) fn as_quote(line: &str) -> &str {
     line[START.find(line).map_or(0, |it| it.end())..].trim_end_matches(['.', ':'])
 }
 
-/// The same line with other counters is no news. Ports are.
+/// The same line with other counters or IDs is no news. Ports are.
 fn shape(line: &str) -> String {
+    static ID: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"(?-u:\b)(?:0x)?[0-9a-f]{8}[0-9a-f-]*|\([0-9]+\)").expect("the tests use it")
+    });
+    let line = ID.replace_all(line, "");
     let words = line.split(' ').scan("", |before, word| {
         let has_port = std::mem::replace(before, word) == "port" || word.contains(':');
         Some(if has_port {
@@ -72,23 +78,25 @@ fn shape(line: &str) -> String {
     words.collect()
 }
 
-/// The cleaned lines of `recent` that are not like one of `usual`. `summary` is that of the failing check.
-pub fn new_lines(recent: &str, usual: &str, summary: &str) -> Vec<String> {
+/// Says whether a line is unlike each one of `usual`. `summary` is that of the failing check.
+pub fn is_new(usual: &str, summary: &str) -> impl Fn(&str) -> bool {
     let known: BTreeSet<String> = usual.lines().map(|line| shape(&cleaned(line))).collect();
-    // Sites can share a log, and nginx names the server.
-    let is_of_other_site = |line: &&str| {
+    move |line| {
+        // Sites can share a log, and nginx names the server.
         let server = line.split_once(", server: ").and_then(|(_, rest)| rest.split(',').next());
-        summary.starts_with("http")
-            && server.is_some_and(|name| name.contains('.') && !summary.contains(name))
-    };
-    let own = recent.lines().filter(|line| !is_of_other_site(line)).map(cleaned);
-    own.filter(|line| {
-        !line.is_empty()
-            && !is_no_error(line)
+        let is_of_other_site = summary.starts_with("http")
+            && server.is_some_and(|name| name.contains('.') && !summary.contains(name));
+        !is_of_other_site
             && !CONSEQUENCES.iter().any(|part| line.contains(part))
-    })
-    .filter(|line| !known.contains(&shape(line)))
-    .collect()
+            && (known.is_empty() || !known.contains(&shape(&cleaned(line))))
+    }
+}
+
+/// The cleaned lines of `recent` that are new, and could be errors.
+pub fn new_lines(recent: &str, usual: &str, summary: &str) -> Vec<String> {
+    let is_new = is_new(usual, summary);
+    let own = recent.lines().filter(|line| is_new(line)).map(cleaned);
+    own.filter(|line| !line.is_empty() && !is_no_error(line)).collect()
 }
 
 pub fn is_of_visitor(line: &str) -> bool {

@@ -91,42 +91,11 @@ pub fn is_error(line: &str) -> bool {
             "[alert]",
             "bad ",
             "unrecognized",
+            "unexpected",
+            "alert:",
         ]
         .iter()
         .any(|it| lower.contains(it))
-}
-
-/// The part of a service's own log that says why it has ended, as one line.
-pub fn excerpt(log: &str) -> Option<String> {
-    // After the reason, programs add lines such as "Aborting" and "See the log".
-    const REASONS: [&str; 11] = [
-        "unknown",
-        "unrecognized",
-        "unexpected",
-        "invalid",
-        "bad ",
-        "denied",
-        "no such",
-        "in use",
-        "missing",
-        "no space",
-        "emerg",
-    ];
-    let all: Vec<&str> = log.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
-    let is_reason = |line: &str| REASONS.iter().any(|word| line.to_lowercase().contains(word));
-    let last = all.iter().rposition(|line| is_reason(line)).or(all.len().checked_sub(1))?;
-    // The lines before it often name the place.
-    let mut text = all[last].to_owned();
-    for line in all[..last].iter().rev().take(LINES_MAX - 1) {
-        if line.len() + text.len() >= LINE_CHARACTERS_MAX - 20
-            || text.contains(line)
-            || line.contains(&text)
-        {
-            break;
-        }
-        text = format!("{line} {text}");
-    }
-    Some(without_passwords(&text).to_string())
 }
 
 fn is_trouble(lower: &str) -> bool {
@@ -149,15 +118,6 @@ pub fn unit_referred_to(output: &str) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn excerpt_ends_with_the_reason_and_not_with_the_advice() {
-        let log =
-            "Syntax error on line 3:\nInvalid command 'a'\nAction 'start' failed.\nSee the log.";
-        assert_eq!(excerpt(log).unwrap(), "Syntax error on line 3: Invalid command 'a'");
-        assert_eq!(excerpt("no tape\nno tape\n").unwrap(), "no tape");
-        assert_eq!(excerpt("\n"), None);
-    }
 
     const SYSTEMCTL: &str =
         "Job for nginx.service failed because the control process exited with error code.

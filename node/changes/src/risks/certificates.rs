@@ -9,10 +9,8 @@ use node_system::{
     HostResult, access, certificates::Trust, facts::service_memory::wall_clock, inventory,
     managers::systemd::journal, services::uptime, sites,
 };
-use protocol::{
-    document::error_lines,
-    types::{risk::Risk, time::Timestamp},
-};
+use protocol::types::{risk::Risk, time::Timestamp};
+use protocol_changes::log_quote::last_words;
 use protocol_watch::{Certificate, Expiry};
 use rustls_pki_types::{CertificateDer, ServerName, pem::PemObject};
 use std::{
@@ -135,7 +133,7 @@ async fn risks(look: &Look<'_>, running: &[Running]) -> HostResult<Vec<Risk>> {
         }
         let name = &expiry.certificate.name;
         let error = if newer.is_none() { renewal_error(name, port.as_ref()).await? } else { None };
-        let error = error.and_then(|it| error_lines::excerpt(&look.policy.mask.redact_log(&it)));
+        let error = error.and_then(|it| last_words(&look.policy.mask.redact_log(&it)));
         let newer = newer.as_deref().zip(port.as_ref().map(|it| it.reload.clone()));
         risks.push(expiry.risk(
             port.as_ref().map_or(name, |it| &it.subject),

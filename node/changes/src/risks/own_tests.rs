@@ -23,8 +23,8 @@ use node_system::{
     },
     services::{configuration::changed_at, members, open_logs::is_log_path, uptime},
 };
-use protocol::{document::error_lines, types::time::Timestamp};
-use protocol_changes::{OwnTest, Role, Scope, TestRun, log_lines};
+use protocol::types::time::Timestamp;
+use protocol_changes::{OwnTest, Role, Scope, TestRun, log_lines, log_quote::last_words};
 use std::{
     collections::BTreeMap,
     fs::Metadata,
@@ -389,7 +389,7 @@ fn excerpt(output: &str, changed: Option<&str>) -> String {
     let line = output.lines().find(|line| name.is_some_and(|it| line.contains(it)));
     let text = line.unwrap_or(output);
     let errors = log_lines::new_lines(text, "", "").join("\n");
-    let error = error_lines::excerpt(&errors).or_else(|| error_lines::excerpt(text));
+    let error = last_words(&errors).or_else(|| last_words(text));
     let error = error.unwrap_or_else(|| "it doesn't say why".to_owned());
     match name.filter(|it| !error.contains(it)) {
         Some(name) => format!("{name}: {error}"),

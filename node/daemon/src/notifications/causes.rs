@@ -64,7 +64,7 @@ pub(crate) async fn add_to_message(
     match answer {
         // Another host can send anything, so its text is shortened again.
         Ok(PeerResponse::Text(text)) => {
-            if let Some(line) = error_lines::lines(&text.replace(" / ", "\n")) {
+            if let Some(line) = error_lines::lines(&text) {
                 let quote = Cause::Logged { service: None, line };
                 message.retell(notifier, |story| story.findings = HostFindings::of(quote));
             }
@@ -144,5 +144,5 @@ async fn journal(
     }
     // With --since, --lines only takes the newest ones in reverse order.
     let text = ran.output.lines().rev().collect::<Vec<_>>().join("\n");
-    error_lines::lines(&mask.redact_log(&text))
+    node_changes::last_words(&mask.redact_log(&text))
 }

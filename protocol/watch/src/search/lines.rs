@@ -3,7 +3,7 @@
 //! The usual errors of the good state don't apply here. A refused connection to a backend is harmless during each
 //! deploy, and is still the best lead in an outage. So only the lines from right before the failure count as usual.
 
-use protocol_changes::{Failure, Service, earlier, log_lines};
+use protocol_changes::{Failure, Service, earlier, log_lines, log_quote};
 use protocol_documents::error_lines;
 use protocol_types::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -69,27 +69,15 @@ impl LogText {
         }
     }
 
-    /// The new lines that can matter, and those of them that say most. Any last words of a service matter.
+    /// The new lines that can matter, and the one that says most. Any last words of a service matter.
     pub fn new_lines(&self, summary: &str, is_down: bool) -> (Vec<String>, Option<String>) {
         // systemd's lines are known by the name of the unit, which cleaning removes.
         let recent: Vec<&str> =
             without_help(&self.recent).filter(|line| !error_lines::is_generic(line)).collect();
         let mut lines = log_lines::new_lines(&recent.join("\n"), &self.usual, summary);
         lines.retain(|line| is_down || error_lines::is_error(line));
-        // The place of an error is often in the line before it.
-        let is_place = |line: &str| {
-            line.starts_with(">>>") || (line.contains(" line ") && !line.starts_with("File "))
-        };
-        let own = lines
-            .iter()
-            .map(String::as_str)
-            .filter(|line| error_lines::is_error(line) || is_place(line));
-        let mut own: Vec<&str> = own.filter(|line| !log_lines::is_of_visitor(line)).collect();
-        // A server repeats its advice at each start.
-        own.retain(|line| is_down || !line.starts_with("WARNING "));
-        // A running service logs one error for each request, so its earlier lines are no context.
-        own.drain(..if is_down { 0 } else { own.len().saturating_sub(1) });
-        let quote = error_lines::excerpt(&own.join("\n"));
+        let quote =
+            log_quote::quote(&self.recent, is_down, &log_lines::is_new(&self.usual, summary));
         (lines, quote)
     }
 }
@@ -106,15 +94,64 @@ fn without_help(log: &str) -> impl Iterator<Item = &str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::{collections::BTreeMap, fs};
+
+    #[derive(Deserialize)]
+    struct Program {
+        good: String,
+        failures: Vec<FailedStart>,
+    }
+
+    #[derive(Deserialize)]
+    struct FailedStart {
+        fault: String,
+        log: String,
+        /// A good quote has one of these.
+        right: Vec<String>,
+    }
 
     #[test]
-    fn help_after_an_error_is_not_quoted_but_other_indented_lines_are() {
-        let error = "Error: cannot import the application";
-        let detail = "    Requests for an invalid name are an error";
-        for (between, expected) in [("Usage:", error), ("Reasons:", detail.trim())] {
-            let recent = [error, between, detail].join("\n");
-            let (_, quote) = LogText { recent, usual: String::new() }.new_lines("", true);
-            assert!(quote.as_ref().is_some_and(|it| it.ends_with(expected)), "{quote:?}");
+    fn failed_starts_of_real_programs_are_quoted_with_their_errors() {
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/corpus/failed-starts.json");
+        let all: BTreeMap<String, Program> =
+            serde_json::from_slice(&fs::read(path).unwrap()).unwrap();
+        let mut wrong = Vec::new();
+        for (name, Program { good, failures }) in &all {
+            for FailedStart { fault, log, right } in failures {
+                // Once, in a crash loop, right after a good run, and without any known good run.
+                for (recent, usual) in [
+                    (log.clone(), &**good),
+                    (log.repeat(3), good),
+                    (format!("{good}{log}"), good),
+                    (log.clone(), ""),
+                ] {
+                    let (_, quote) =
+                        LogText { recent, usual: usual.to_owned() }.new_lines("", true);
+                    if !right
+                        .iter()
+                        .any(|it| quote.as_ref().is_some_and(|quote| quote.contains(it)))
+                    {
+                        wrong.push(format!("{name}, {fault}, {}: {quote:?}", usual.is_empty()));
+                    }
+                }
+            }
         }
+        assert!(all.len() >= 15 && wrong.is_empty(), "{wrong:#?}");
+    }
+
+    #[test]
+    fn help_after_an_error_is_not_quoted() {
+        let error = "Error: cannot import the application";
+        let recent = [error, "Usage:", "\tRequests for an invalid name are an error"].join("\n");
+        let (_, quote) = LogText { recent, usual: String::new() }.new_lines("", false);
+        assert_eq!(quote.as_deref(), Some(error));
+    }
+
+    #[test]
+    fn error_of_a_good_start_is_not_new_because_of_its_id() {
+        let line = |id| format!("ERROR no cache for session {id}\n");
+        let recent = line("9f3c2ab41d7e") + "ERROR unknown key: prot\n";
+        let (_, quote) = LogText { recent, usual: line("c41be07a9d22") }.new_lines("", true);
+        assert_eq!(quote.as_deref(), Some("ERROR unknown key: prot"));
     }
 }

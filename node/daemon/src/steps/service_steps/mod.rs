@@ -23,7 +23,7 @@ use node_system::{
 use protocol::{
     agent::{WorkOrder, output::Variables, standing_approvals::approvals_in_place_of_a_person},
     document::{
-        Check, Probe, error_lines,
+        Check, Probe,
         parse::standing_approval::StandingApproval,
         repair::{self, RepairAction, RepairCommand, RepairError, Scope},
         spec::ServiceName,
@@ -238,7 +238,7 @@ impl Repair<'_> {
     async fn excerpt(&self, name: &str, log: HostResult<String>) -> Option<String> {
         let mask = crate::outgoing::mask_for(self.daemon, vec![name.to_owned()]).await;
         let log = mask.and_then(|mask| Ok(mask.redact_log(&log?)));
-        error_lines::excerpt(
+        node_changes::last_words(
             &log.inspect_err(|why| tracing::info!(why, "the log of a service can't be read"))
                 .ok()?,
         )

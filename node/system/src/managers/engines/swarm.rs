@@ -31,11 +31,16 @@ impl SwarmServices {
     }
 }
 
+/// Only a manager has it.
+const MANAGER_SOCKET: &str = "/run/docker/swarm/control.sock";
+
 /// Empty unless this host is a manager.
 pub async fn services(facts: &Facts) -> Found<SwarmServices> {
     let collect = async {
-        let Some(engine) = docker() else { return Ok(SwarmServices::default()) };
-        // Any other engine refuses this request, and the check of its containers reports one that is down.
+        // Any other engine would log an error for each request.
+        let engine = docker().filter(|_| std::path::Path::new(MANAGER_SOCKET).exists());
+        let Some(engine) = engine else { return Ok(SwarmServices::default()) };
+        // The check of its containers reports an engine that is down.
         let listed = engine.json::<Vec<Value>>("/services?status=true").await;
         let listed = listed.inspect_err(|error| tracing::trace!(%error, "no services of Swarm"));
         Ok(SwarmServices::of(&listed.unwrap_or_default().unwrap_or_default()))
