@@ -11,8 +11,8 @@ use std::path::Path;
 /// Runs a scenario with one seed and returns its committed log. `None` stands for an entry of Raft itself.
 ///
 /// A real group also writes entries of its own: `first` entries at the start and up to `election`
-/// entries per election. The simulation reserves as many log positions, because incidents are
-/// identified by their positions.
+/// entries per election. The simulation reserves as many log positions, because the
+/// ledger remembers some of them.
 ///
 /// # Errors
 /// Returns why the scenario cannot be read, or which invariant failed.

@@ -52,6 +52,7 @@ mod host_names;
 mod host_table;
 pub mod ignored;
 pub mod incident;
+mod incident_numbers;
 pub mod incident_store;
 pub mod jobs;
 mod local_starts;

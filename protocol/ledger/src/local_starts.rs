@@ -186,10 +186,12 @@ pub(crate) fn log(ledger: &mut Ledger, context: &Context, start: &LocalStart) ->
     }
     let (key, ended_at) = (draft.cooldown_key(), report.finished_at.min(context.at));
     let earlier = key.as_ref().and_then(|key| ledger.incidents.last_repair_at.get(key).copied());
-    let incident = Incident { opened_at: since, timeline: Vec::new(), ..draft };
+    let id = ledger.incident_at(context.position.index);
+    let incident = Incident { id, opened_at: since, timeline: Vec::new(), ..draft };
     let (reports, is_solved) = (vec![report], start.is_solved);
     let journal = Journal { verdict, since, summary, evidence: None, reports, is_solved };
     let effect = merge(ledger, context, incident, &journal)?;
+    ledger.use_number(id);
     // The cooldown has begun with the start, and not with its record.
     let last_repair_at = earlier.map_or(ended_at, |earlier| earlier.max(ended_at));
     ledger.incidents.last_repair_at.extend(key.map(|key| (key, last_repair_at)));

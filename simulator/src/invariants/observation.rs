@@ -1,5 +1,6 @@
 //! The interface through which the invariants observe a mesh, simulated or real.
 
+use protocol::ledger::outcome::Effect;
 use protocol::{
     codec,
     document::bundle::Source,
@@ -23,8 +24,16 @@ pub struct Logged {
     pub position: Position,
     /// The entry, or `None` for an entry of Raft itself.
     pub entry: Option<Entry>,
+    /// `None` if the ledger has refused it.
+    pub effect: Option<Effect>,
     /// The hash of the ledger after this entry, if it was computed.
     pub ledger: Option<[u8; 32]>,
+}
+
+impl Logged {
+    pub(super) const fn opened(&self) -> Option<IncidentId> {
+        if let Some(Effect::Opened(id)) = self.effect { Some(id) } else { None }
+    }
 }
 
 /// Identifies an attempt by its incident and number.

@@ -19,7 +19,7 @@ impl Invariant for Terms {
         while let Some(logged) = world.log().get(self.read) {
             self.read += 1;
             let stale = logged.entry.as_ref().filter(|entry| is_stale(logged.position, entry));
-            if let Some(entry) = stale.filter(|entry| was_taken(world, logged.position, entry)) {
+            if let Some(entry) = stale.filter(|_| logged.effect.is_some()) {
                 return Err(format!(
                     "{} made a decision in term {} that took effect in term {}: {:?}",
                     world.name(entry.by),
@@ -31,22 +31,4 @@ impl Invariant for Terms {
         }
         Ok(())
     }
-}
-
-/// Whether the ledger accepted the entry.
-fn was_taken(world: &dyn Observed, position: Position, entry: &Entry) -> bool {
-    let incidents = world.truth().incidents();
-    if let Record::Opened { .. } = &entry.record {
-        return incidents.contains_key(&IncidentId(position.index));
-    }
-    // The effects of other decisions cannot be traced back to a log position.
-    let Record::Assigned { incident, attempt, worker, start_by, .. } = &entry.record else {
-        return false;
-    };
-    incidents.get(incident).is_some_and(|known| {
-        known.attempts.iter().any(|one| {
-            (one.number, one.worker, one.start_by, one.term)
-                == (*attempt, *worker, *start_by, position.term)
-        })
-    })
 }

@@ -64,7 +64,7 @@ impl Invariant for Brake {
         while let Some(logged) = log.get(self.read) {
             self.read += 1;
             if let Some(entry) = &logged.entry {
-                self.see(world, IncidentId(logged.position.index), &entry.record)?;
+                self.see(world, logged.opened().unwrap_or_default(), &entry.record)?;
             }
         }
         Ok(())

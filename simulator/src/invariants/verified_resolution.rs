@@ -48,7 +48,7 @@ impl Invariant for Verified {
             self.read += 1;
             match logged.entry.as_ref().map(|entry| &entry.record) {
                 Some(Record::Opened { .. }) => {
-                    self.opened.insert(IncidentId(logged.position.index), world.time());
+                    self.opened.extend(logged.opened().map(|id| (id, world.time())));
                 }
                 Some(Record::Resolved { incident, .. }) => self.was_well(world, *incident)?,
                 Some(_) | None => {}

@@ -150,7 +150,7 @@ impl World<'_> {
             }
         };
         // The incident that the entry opens or is about.
-        let next = IncidentId(self.raft.committed() + 1);
+        let next = self.raft.truth.next_incident();
         let incident = entry.as_ref().and_then(|it| it.record.incident()).unwrap_or(next);
         let known = self.raft.truth.incidents().get(&incident).map_or(0, |it| it.timeline.len());
         let (position, outcome) = self.raft.append(term, entry.clone());

@@ -181,7 +181,7 @@ impl Raft {
     fn write(&mut self, term: u64, entry: Option<Entry>) -> (Position, Outcome) {
         let position = Position { index: self.committed() + 1, term };
         if let Some(able) = entry.as_ref().and_then(|entry| able_to_attest(&self.truth, entry)) {
-            self.able.insert(IncidentId(position.index), able);
+            self.able.insert(self.truth.next_incident(), able);
         }
         let outcome = match &entry {
             Some(entry) => self.truth.apply(position, entry),
@@ -190,7 +190,7 @@ impl Raft {
                 Ok(Effect::Done)
             }
         };
-        self.log.push(Logged { position, entry, ledger: None });
+        self.log.push(Logged { position, entry, effect: outcome.clone().ok(), ledger: None });
         (position, outcome)
     }
 

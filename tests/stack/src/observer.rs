@@ -230,18 +230,21 @@ impl Observer {
         }
         self.ahead.insert(position.index, (position, entry.cloned()));
         while let Some((position, entry)) = self.ahead.remove(&(self.committed() + 1)) {
-            match &entry {
+            let effect = match &entry {
                 Some(entry) => {
                     if let Some(able) = able_to_attest(&self.truth, entry) {
-                        self.able.insert(IncidentId(position.index), able);
+                        self.able.insert(self.truth.next_incident(), able);
                     }
                     // Refusals are part of the ledger's rules and the same on all hosts.
-                    drop(self.truth.apply(position, entry));
+                    self.truth.apply(position, entry).ok()
                 }
-                None => self.truth.skip(position),
-            }
+                None => {
+                    self.truth.skip(position);
+                    None
+                }
+            };
             let ledger = Some(fingerprint(&self.truth));
-            self.log.push(Logged { position, entry, ledger });
+            self.log.push(Logged { position, entry, effect, ledger });
         }
     }
 }

@@ -40,7 +40,7 @@ pub(crate) async fn propose_for(
         && daemon.cluster.health.slices.has_slice_for(from)
     {
         let (at, agent) = (daemon.log_now(), daemon.agent());
-        let id = protocol::types::id::IncidentId(agent.ledger().position().index + 1);
+        let id = agent.ledger().next_incident();
         if let Err(refusal) = agent.ledger().grantable(id, from, request, at) {
             return Ok(PeerResponse::Proposed(None, Err(refusal)));
         }

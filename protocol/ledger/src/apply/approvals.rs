@@ -178,7 +178,7 @@ impl Ledger {
         let position = Position { index: self.position.index + 1, term: self.position.term };
         let context = Context { position, at, by: peer };
         run_runbook(&mut copy, &context, runbook, peer, "as a trial")?;
-        Ok((copy, IncidentId(position.index)))
+        Ok((copy, self.next_incident()))
     }
 }
 

@@ -167,6 +167,14 @@ pub(crate) fn raise_format(ledger: &mut Ledger, record: &Record) {
             mark_written_values(ledger);
             ledger.format_6_index = ledger.position.index;
         }
+        let is_new = from == Format::OLDEST
+            && ledger.documents.revision() == 0
+            && ledger.incidents.all.is_empty();
+        if ledger.has(Feature::Stories) && is_new {
+            ledger.format_6_index = 0;
+        } else if !from.has(Feature::Stories) {
+            ledger.continue_numbers_after_position();
+        }
     }
     if may_change_hosts {
         crate::name_labels::update(ledger);

@@ -256,8 +256,9 @@ pub(crate) fn open(
     } else {
         draft(ledger, context, peer, trigger)?
     };
-    let id = incident.id;
-    ledger.incidents.all.insert(id, incident);
+    let id = ledger.incident_at(context.position.index);
+    ledger.use_number(id);
+    ledger.incidents.all.insert(id, Incident { id, ..incident });
     ledger.incidents.open.insert(id);
     ledger.incidents.forget_old_incidents(ledger.documents.settings().keep_incidents, context.at);
     ledger.incidents.latest.insert((peer, Subject::of(trigger)), id);

@@ -23,8 +23,8 @@ use protocol_types::{
     time::Timestamp,
 };
 
-/// How many log entries and terms are left out, because the lost records may have used them. Incidents
-/// are numbered by their entries, and other systems remember these numbers.
+/// How many log entries and terms are left out, because the lost records may have used them. The same
+/// goes for the numbers of incidents.
 const SKIPPED: Position = Position { index: 1_000_000, term: 1_000 };
 
 #[derive(Debug, Clone)]
@@ -51,6 +51,7 @@ impl Ledger {
             index: after(reached.index.max(self.position.index), SKIPPED.index),
             term: after(reached.term.max(self.position.term), SKIPPED.term),
         };
+        self.continue_numbers_after_position();
         let at = at.max(self.last_at);
         self.job_store.pass(self.last_at, at, self.position.term);
         self.last_at = at;

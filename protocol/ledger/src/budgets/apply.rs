@@ -25,8 +25,9 @@ pub(crate) fn grant_budget(
     context: &Context,
     request: &BudgetRequest,
 ) -> Outcome {
-    let id = IncidentId(context.position.index);
+    let id = ledger.incident_at(context.position.index);
     let budget = ledger.grantable(id, context.by, request, context.at)?;
+    ledger.use_number(id);
     // A host that was removed never sends its journal.
     ledger
         .budgets

@@ -51,6 +51,8 @@ pub struct Slicer {
     alerts: HostItems<AlertId, Firing>,
     pauses: HostItems<PeerId, HostPauses>,
     renames: HostItems<PeerId, SignedOrder>,
+    /// It has seen all incidents up to this one.
+    newest_incident: IncidentId,
     open_outages: Vec<IncidentId>,
     outages: BTreeMap<PeerId, Vec<Arc<Item>>>,
 }
@@ -173,7 +175,8 @@ impl Slicer {
 
     fn follow_outages(&mut self, ledger: &Ledger) {
         let all = &ledger.incidents.all;
-        let new = all.range(IncidentId(self.position.index + 1)..).map(|(_, one)| one);
+        let new = all.range(IncidentId(self.newest_incident.0 + 1)..).map(|(_, one)| one);
+        self.newest_incident = all.keys().next_back().copied().unwrap_or(self.newest_incident);
         let known =
             std::mem::take(&mut self.open_outages).into_iter().filter_map(|id| all.get(&id));
         for outage in

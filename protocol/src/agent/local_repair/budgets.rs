@@ -92,7 +92,7 @@ impl Agent {
             agent: self.context.this_agent(),
             asked_at: now.mono,
         };
-        let id = IncidentId(ledger.position().index.saturating_add(1));
+        let id = ledger.next_incident();
         let budget = ledger.grantable(id, me, &request, self.context.clock.now(now)).ok()?;
         self.context.check_runbook(&budget.incident).is_ok().then_some(request)
     }
