@@ -268,3 +268,39 @@ fn late_message_about_a_site_that_serves_again_does_not_name_its_check() {
     let last = messages(&driver).into_iter().rfind(|it| it.news.is_call()).unwrap();
     assert_eq!(last.title, "shop has failed on web-2");
 }
+
+fn severities(driver: &Driver) -> Vec<String> {
+    let alarms = messages(driver).into_iter().filter(|it| it.news.is_call());
+    alarms.map(|it| it.facts["severity"].clone()).collect()
+}
+
+#[test]
+fn side_page_makes_no_sound_until_the_whole_site_fails() {
+    let mut driver = mesh(DOCUMENTS, Effect::Fails);
+    set(&mut driver, SITE, AnswersWrongly).has_only_side_errors = true;
+    driver.pass(60_000);
+    assert_eq!(severities(&driver), ["info"], "{}", driver.history());
+    set(&mut driver, SITE, AnswersWrongly);
+    driver.pass(60_000);
+    assert_eq!(severities(&driver), ["info", "critical"], "{}", driver.history());
+    // People are awake by now.
+    set(&mut driver, SITE, AnswersWrongly).has_only_side_errors = true;
+    driver.pass(60_000);
+    assert_eq!(driver.incident().severity.as_str(), "critical");
+}
+
+#[test]
+fn service_of_the_system_only_wakes_people_if_a_site_fails_with_it_or_a_document_says_so() {
+    let declared = DOCUMENTS.replace(r#"unit = "*","#, r#"unit = "*", severity = "critical","#);
+    for (documents, has_site, expected) in
+        [(DOCUMENTS, false, "info"), (DOCUMENTS, true, "critical"), (&declared, false, "critical")]
+    {
+        let mut driver = mesh(documents, Effect::Fails);
+        set(&mut driver, APP, CannotStart).is_system = true;
+        if has_site {
+            set(&mut driver, SITE, AnswersWrongly);
+        }
+        driver.pass(90_000);
+        assert_eq!(severities(&driver), [expected], "{}", driver.history());
+    }
+}

@@ -71,6 +71,8 @@ numbered! {
         30 => is_system: bool, since ServicePages;
         /// The latest probe has failed, but the verdict doesn't say so yet.
         31 => is_confirming: bool, since OneVerdict;
+        /// The first page of the site is whole, and only the log of its server has errors.
+        32 => has_only_side_errors: bool, since Stories;
     }
 }
 

@@ -37,12 +37,14 @@ pub enum Effect {
     Stuck,
     /// A daemon that works by the clock no longer wakes up.
     Asleep,
+    /// The first page of a site is whole, and only other pages have errors.
+    SideErrors,
 }
 
 impl Effect {
     /// Whether a restart could help.
     pub const fn is_of_processes(self) -> bool {
-        !matches!(self, Self::Errors | Self::SomeErrors | Self::Timeouts)
+        !matches!(self, Self::Errors | Self::SomeErrors | Self::SideErrors | Self::Timeouts)
     }
 
     pub const fn hangs(self) -> bool {

@@ -35,7 +35,8 @@ class Provider:
 
     def notify(self, topic, headers, body):
         if "tags" in headers:
-            is_over, is_quiet, text = headers["tags"] == "white_check_mark", headers["priority"] == "1", body
+            is_over, is_quiet = headers["tags"] == "white_check_mark", headers["priority"] == "1"
+            text = f"{body} [silent]" if headers["priority"] == "2" and headers["tags"] == "rotating_light" else body
         else:
             message = json.loads(body)
             is_over, text = message["event"] in ("resolved", "repaired", "closed"), message["text"]

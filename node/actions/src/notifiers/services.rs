@@ -171,7 +171,7 @@ const PUSHOVER: Api = Api {
             "priority": match it.urgency {
                 Urgency::Critical => 1,
                 Urgency::Warning => 0,
-                Urgency::Info | Urgency::None => -1,
+                Urgency::Info | Urgency::None | Urgency::Note => -1,
                 Urgency::Lowest => -2,
             },
         });
@@ -197,7 +197,7 @@ const GOTIFY: Api = Api {
         let priority = match it.urgency {
             Urgency::Critical => 8,
             Urgency::Warning => 5,
-            Urgency::Info | Urgency::None => 3,
+            Urgency::Info | Urgency::None | Urgency::Note => 3,
             Urgency::Lowest => 1,
         };
         json!({ "title": it.title, "message": it.text, "priority": priority, "extras": extras })

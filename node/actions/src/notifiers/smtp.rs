@@ -232,7 +232,7 @@ fn made(mail: &Mail, message: &Notification) -> Result<Made, DeliveryError> {
     // RFC 2156
     let importance = match Urgency::of(message) {
         Urgency::Critical => "high",
-        Urgency::Info | Urgency::Lowest => "low",
+        Urgency::Info | Urgency::Note | Urgency::Lowest => "low",
         Urgency::Warning | Urgency::None => "normal",
     };
     builder = builder.raw_header(HeaderValue::new(

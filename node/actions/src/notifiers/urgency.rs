@@ -7,8 +7,10 @@ pub(super) enum Urgency {
     Critical,
     Warning,
     Info,
-    /// No one has to act, as at the end of an incident.
+    /// The end of a problem that has made a sound.
     None,
+    /// What Hearten has done by itself, or the end of a problem that has made no sound.
+    Note,
     /// A risk that is not near, or the weekly letter.
     Lowest,
 }
@@ -24,7 +26,7 @@ impl Urgency {
         if is_note && is(Severity::Info) {
             Self::Lowest
         } else if !message.news.is_call() && !is_risk {
-            Self::None
+            if message.news.is_end() && !is(Severity::Info) { Self::None } else { Self::Note }
         } else if is(Severity::Warning) {
             Self::Warning
         } else if is(Severity::Info) {
@@ -35,14 +37,14 @@ impl Urgency {
     }
 
     pub(super) const fn is_silent(self) -> bool {
-        matches!(self, Self::Info | Self::None | Self::Lowest)
+        matches!(self, Self::Info | Self::None | Self::Note | Self::Lowest)
     }
 
     /// A notifier with another priority than the default has chosen it for all problems.
     pub(super) const fn in_ntfy(self, priority: u32) -> u32 {
         match (self, priority) {
             (Self::None, _) | (Self::Warning, 4) => 3,
-            (Self::Info, 4) => 2,
+            (Self::Info, 4) | (Self::Note, _) => 2,
             (Self::Lowest, _) => 1,
             _ => priority,
         }
@@ -61,8 +63,8 @@ mod tests {
             (0, "risk", "warning", Urgency::Warning),
             (0, "risk", "info", Urgency::Lowest),
             (0, "letter", "info", Urgency::Lowest),
-            (0, "undo", "warning", Urgency::None),
-            (7, "risk", "warning", Urgency::None),
+            (0, "undo", "warning", Urgency::Note),
+            (7, "risk", "warning", Urgency::Note),
         ] {
             let name = Name::parse("ops").unwrap();
             let mut message = test_message(name.clone(), name, "web-1", 7);

@@ -129,6 +129,9 @@ impl Leader {
             return (at >= due).then_some(missed);
         }
 
+        if let Some(rating) = context.new_rating(incident) {
+            return Some(rating);
+        }
         match incident.state {
             IncidentState::HandedOver => (context.details_of(incident).has_failed_start
                 && context.is_start_due(incident, at))

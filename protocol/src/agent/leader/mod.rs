@@ -45,6 +45,7 @@ mod test_message;
 mod turns;
 mod unhandled;
 pub mod update_turns;
+mod urgency;
 mod verification;
 mod worker_choice;
 

@@ -60,9 +60,14 @@ impl AgentContext {
     /// `None` unless the check and its runbook have the form of a recipe.
     pub(crate) fn outage_of(&self, peer: PeerId, check: &Name) -> Option<OutagePart> {
         let part = check.item().and_then(|_| self.view.details(peer, check).outage)?;
-        let labels = &self.ledger.roster().member(peer)?.labels;
-        let runbook = self.ledger.documents_for(peer).runbook_for(&failure_of(check), labels)?;
-        (runbook.acts() && runbook.steps.iter().all(Step::is_built_in_repair)).then_some(part)
+        self.has_form_of_recipe(peer, check).then_some(part)
+    }
+
+    pub(super) fn has_form_of_recipe(&self, peer: PeerId, check: &Name) -> bool {
+        let host = self.ledger.roster().member(peer).filter(|_| check.item().is_some());
+        let documents = self.ledger.documents_for(peer);
+        let runbook = host.and_then(|it| documents.runbook_for(&failure_of(check), &it.labels));
+        runbook.is_some_and(|it| it.acts() && it.steps.iter().all(Step::is_built_in_repair))
     }
 
     fn outage_of_incident(&self, incident: &Incident) -> Option<u64> {

@@ -286,7 +286,7 @@ fn follow_errors(
         .map(|it| format!("{BROKEN_PAGES}{it}"))
         .filter(|it| *it != good.accepted_error)
     {
-        let one = deviations.see(Signal::Pages, Effect::SomeErrors, text, now);
+        let one = deviations.see(Signal::Pages, Effect::SideErrors, text, now);
         let may_be_old = recent.repaired_at.is_some_and(|at| now.mono < at + LOADS_WITHIN);
         one.confirm_if(
             !may_be_old && one.events >= RARE_EVENTS_MIN && one.last >= one.first + ERRORS_LAST,

@@ -48,7 +48,9 @@ impl Watch {
             }
             Sample::Site(site) => {
                 let mut finding = Finding::of_health(&health, name, &site.server.name);
-                finding.details.has_page = effect == Some(Effect::SomeErrors);
+                finding.details.has_page =
+                    matches!(effect, Some(Effect::SomeErrors | Effect::SideErrors));
+                finding.details.has_only_side_errors = effect == Some(Effect::SideErrors);
                 if effect == Some(Effect::Timeouts) {
                     finding.details.status = Some(ServiceStatus::Frozen);
                 }
