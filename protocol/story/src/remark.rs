@@ -44,6 +44,10 @@ pub enum Remark {
     SeeIncident(IncidentId),
     NoCopies,
     Owner(String),
+    /// The notifier was down during the whole outage.
+    AlarmNotDelivered {
+        began: String,
+    },
 }
 
 impl Remark {
@@ -85,6 +89,9 @@ impl Remark {
             Self::SeeIncident(other) => format!("See {other}"),
             Self::NoCopies => {
                 "Too many jobs name their own recipients, so these got no copy".to_owned()
+            }
+            Self::AlarmNotDelivered { began } => {
+                format!("It began at {began}, but its alarm could not be delivered")
             }
             Self::Owner(owner) => format!("Owner: {owner}"),
         }

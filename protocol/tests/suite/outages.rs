@@ -304,3 +304,19 @@ fn service_of_the_system_only_wakes_people_if_a_site_fails_with_it_or_a_document
         assert_eq!(severities(&driver), [expected], "{}", driver.history());
     }
 }
+
+#[test]
+fn outage_that_ends_while_the_notifier_is_down_gets_one_note() {
+    let mut driver = mesh(DOCUMENTS, Effect::Fails);
+    driver.refusing.insert("ops".to_owned(), protocol::agent::DeliveryError::this_time("502"));
+    set(&mut driver, SITE, AnswersWrongly);
+    driver.pass(60_000);
+    set(&mut driver, SITE, Serving);
+    driver.pass(30_000);
+    driver.refusing.clear();
+    let refused = messages(&driver).len();
+    driver.pass(600_000);
+    let [note] = &messages(&driver)[refused..] else { panic!("{}", driver.history()) };
+    assert!(note.text.starts_with("shop works again on web-2.\nas it is.\n"), "{}", note.text);
+    assert!(note.text.contains("its alarm could not be delivered"), "{}", note.text);
+}

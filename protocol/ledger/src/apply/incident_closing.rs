@@ -21,6 +21,9 @@ use std::collections::BTreeSet;
 /// The delivery detail of a notification that was not sent before its incident ended.
 pub const OVER: &str = "not sent: the incident is over";
 
+/// Likewise if its notifier had refused it. The end of the incident then tells the whole story.
+pub const MISSED: &str = "not delivered: the incident is over";
+
 /// A host that is back from an ordered reboot settles only this long. Its services may need a repair.
 const SERVICES_START: std::time::Duration = std::time::Duration::from_secs(60);
 

@@ -17,6 +17,7 @@ use crate::{
 };
 use protocol_records::{DeliveryStatus, Trigger};
 use protocol_types::{
+    feature::Feature,
     id::{IncidentId, Name},
     incident_state::IncidentState,
     refusal::Refusal,
@@ -109,6 +110,7 @@ pub(crate) fn notified(
     detail: &str,
 ) -> Outcome {
     let silent = ledger.documents.without_recovery();
+    let was_missed = ledger.has(Feature::Stories) && detail == incident_closing::MISSED;
     let incident = ledger.incidents.known_mut(id)?;
     let due = incident.notices.iter_mut().find(|n| n.number == number && n.done.is_none());
     let Some(notice) = due else {
@@ -117,7 +119,7 @@ pub(crate) fn notified(
     notice.done = Some((context.at, delivered, detail.to_owned()));
     let (notifier, news) = (notice.notifier.clone(), notice.news);
     incident.note(context.at, context.by, Fact::Notified(number));
-    let called = news.is_call() && delivered.may_be();
+    let called = news.is_call() && (delivered.may_be() || was_missed);
     let is_informed =
         incident.notices_due().any(|notice| notice.news.is_end() && notice.notifier == notifier);
     if incident.state.is_over() && called && !is_informed && !silent.contains(&notifier) {

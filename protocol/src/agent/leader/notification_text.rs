@@ -63,6 +63,17 @@ impl AgentContext {
         let narrator = Narrator { context: self, incident, news: notice.news, quotes, at };
         let (mut story, mut facts) = (narrator.story(), self.facts_of(incident, notice, &mesh, at));
         facts.insert("why".to_owned(), narrator.why());
+        let mut calls = incident
+            .notices
+            .iter()
+            .filter(|it| it.news.is_call() && it.notifier == notice.notifier);
+        if notice.news.is_end()
+            && calls.all(|it| it.done.as_ref().is_some_and(|(_, status, _)| !status.may_be()))
+        {
+            story = narrator.looking_back(story);
+            let began = clock_time(incident.trigger.since(), at, self.time_zone());
+            story.remarks.push(Remark::AlarmNotDelivered { began });
+        }
         if !others.is_empty() {
             self.add_others(&mut story, narrator, &Vec::from_iter(others.iter().map(|it| it.0)));
             facts.insert("host".to_owned(), story.effect.who());

@@ -15,7 +15,7 @@ use crate::{
     },
     document::Channel,
     ledger::{
-        apply::incident_closing::OVER,
+        apply::incident_closing::{MISSED, OVER},
         incident::{Incident, Notice},
         overtaken::{has_later_call, later_failures},
         repair_rules::may_notify,
@@ -118,7 +118,7 @@ impl NotificationQueue {
                 Some(_) if is_over => {
                     let by_another = sending.tries == 0 && sending.maybe_delivered;
                     let answers = waits && (sending.asked || by_another);
-                    (!answers).then_some(OVER)
+                    (!answers).then_some(if sending.problem.is_some() { MISSED } else { OVER })
                 }
                 // PagerDuty needs the end of each of its alerts.
                 Some(notifier)

@@ -83,8 +83,8 @@ impl Narrator<'_> {
     }
 
     /// An all-clear has the present state, but a page says what has happened.
-    fn looking_back(self, story: Story) -> Story {
-        let stored = self.context.ledger.story(self.incident.id);
+    pub(super) fn looking_back(self, story: Story) -> Story {
+        let stored = self.context.ledger.story(self.incident.id).filter(|_| self.quotes);
         let findings = stored.map(|it| it.findings.clone()).unwrap_or_default();
         Story { findings, observed: self.observed(), ..story }
     }
