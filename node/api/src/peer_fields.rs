@@ -119,6 +119,8 @@ numbered! {
         1 => is_for_discovery: bool, since WaysBack;
         /// The host first runs the checks of this revision, and records its files.
         2 => protects: Option<u64>, since OneVerdict;
+        /// The host only sends its changes and crashes.
+        3 => is_for_events: bool, since Stories;
     }
 }
 

@@ -72,6 +72,8 @@ pub fn answer(agent: &Agent, now: Now, counters: &BTreeMap<String, u64>, query: 
             let peer = peer.as_ref().map(known).transpose()?;
             views::incidents(agent, now, *open, peer, *since)
         }
+        // Only the daemon can ask the hosts.
+        Query::Events { .. } => views::envelope::list(Vec::<views::incident_row::EventRow>::new()),
         Query::Incident { id } => views::incident(agent, now, incident(*id)?),
         Query::Explain { id } => views::explain(agent, now, incident(*id)?),
         Query::WhyNot { check, peer: name } => views::why_not(agent, now, check, peer(name)?.0)?,
@@ -136,6 +138,7 @@ const fn needs_whole_ledger(query: &Query) -> bool {
     matches!(
         query,
         Query::Explain { .. }
+            | Query::Events { .. }
             | Query::WhyNot { .. }
             | Query::Plan { .. }
             | Query::Maintenances
@@ -155,7 +158,7 @@ pub fn json(view: &impl Serialize) -> Answer {
 }
 
 /// Also finds hosts that left the mesh, because their incidents remain.
-fn known_peer(agent: &Agent, name: &str) -> Option<PeerId> {
+pub fn known_peer(agent: &Agent, name: &str) -> Option<PeerId> {
     find_peer(agent, name).map(|(peer, _)| peer).or_else(|| {
         let roster = agent.ledger().roster();
         let mut affected = agent.ledger().incidents().values().rev().map(|incident| incident.peer);

@@ -39,6 +39,10 @@ pub enum Query {
     Peer {
         name: String,
     },
+    /// The latest changes and crashes, as the hosts tell them.
+    Events {
+        peer: Option<String>,
+    },
     Incidents {
         /// Only incidents that are not over.
         open: bool,

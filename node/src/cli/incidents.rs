@@ -2,7 +2,7 @@
 //! is being done now.
 
 use super::{
-    arguments::{ExplainOptions, IncidentListOptions},
+    arguments::ExplainOptions,
     format::{
         self, age,
         table::{self, Cell, cells},
@@ -15,26 +15,6 @@ use node_api::{
 };
 use protocol::types::time::Timestamp;
 
-pub(super) fn list(session: &Session, options: IncidentListOptions) -> Result<(), Failure> {
-    let since = options.since.map(|since| since.at(age::now()));
-    let query = Query::Incidents { open: options.open, peer: options.host, since };
-    session.show_rows(query, options.shown, |incidents: &[IncidentRow]| {
-        // A failed notification comes first, because the reader may be the first person to know about
-        // the incident.
-        let is_folded = |one: &IncidentRow| {
-            one.part_of.is_some_and(|id| incidents.iter().any(|it| it.id == id))
-        };
-        let rows = incidents.iter().filter(|it| !is_folded(it)).map(|incident| {
-            let reasons = incident.failed_notification.iter().chain(&incident.waiting_for);
-            let parts = incidents.iter().filter(|it| it.part_of == Some(incident.id));
-            let parts =
-                parts.map(|it| note(&format!("same outage: {}, {}", it.id, it.trigger.title())));
-            (row(incident), reasons.map(|why| note(why)).chain(parts).collect())
-        });
-        table::with_notes(rows, |rows| table::narrow(rows, "no incidents"))
-    })
-}
-
 /// A remark below the row of an incident.
 pub(super) fn note(text: &str) -> String {
     table::flowed(text, "  ", 2, Some(table::COLUMNS))
@@ -46,9 +26,9 @@ pub(super) fn rows(incidents: &[IncidentRow]) -> String {
 }
 
 fn row(incident: &IncidentRow) -> Vec<Cell> {
-    let (trigger, tried) = (incident.trigger.title(), incident.attempts.len());
+    let tried = incident.attempts.len();
     let age = age::ago(incident.opened_at, age::now());
-    cells!(incident: id, state, host, trigger = trigger, age = age, tried = tried, runbook)
+    cells!(incident: id, state, host, what = incident.effect, age = age, tried = tried, runbook)
 }
 
 pub(super) fn incident(IncidentView { row, evidence, timeline, .. }: &IncidentView) -> String {

@@ -40,6 +40,7 @@ mod host_choice;
 mod hosts;
 mod ignore;
 mod import;
+mod incident_list;
 mod incidents;
 mod job_run;
 mod jobs;
@@ -290,7 +291,7 @@ fn carry_out(session: &Session, command: Command, log_format: LogFormat) -> Resu
             CheckCommand::Run(options) => return checks::run(session, options),
         },
         Command::Incident { command } => match command {
-            IncidentCommand::List(options) => incidents::list(session, options)?,
+            IncidentCommand::List(options) => incident_list::list(session, options)?,
             IncidentCommand::Show { id, output } => {
                 session.show(Query::Incident { id }, output, incidents::incident)?;
             }

@@ -29,6 +29,15 @@ pub fn clock_time(at: Timestamp, now: Timestamp, zone: &str) -> String {
     then.strftime(&format!("%H:%M %Z{day}")).to_string()
 }
 
+/// For a column: `03:15`, or `Jan 3 03:15` for another day.
+pub fn short_clock_time(at: Timestamp, now: Timestamp, zone: &str) -> String {
+    let zone = read_zone(zone).unwrap_or(TimeZone::UTC);
+    let Some((then, now)) = in_zone(at, &zone).zip(in_zone(now, &zone)) else {
+        return at.to_string();
+    };
+    then.strftime(if then.date() == now.date() { "%H:%M" } else { "%b %-d %H:%M" }).to_string()
+}
+
 pub fn with_clock_times(text: &str, now: Timestamp, zone: &str) -> String {
     let (mut shown, mut before) = (String::with_capacity(text.len()), "");
     for word in text.split_inclusive(' ') {

@@ -35,6 +35,11 @@ impl Recurrence {
         self.times.iter().filter(|it| now.since(**it) < Self::WITHIN).count()
     }
 
+    /// Oldest first.
+    pub fn times(&self) -> &[Timestamp] {
+        &self.times
+    }
+
     /// True once for each series.
     pub fn take_report(&mut self) -> bool {
         self.times.len() >= Self::REPORTED_AT && !std::mem::replace(&mut self.is_reported, true)

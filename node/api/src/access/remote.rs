@@ -212,10 +212,12 @@ fn reach(agent: &Agent, request: &Request, own: &Scope) -> Option<Scope> {
             }
             Query::Peer { name: peer }
             | Query::Incidents { peer: Some(peer), .. }
+            | Query::Events { peer: Some(peer) }
             | Query::WhyNot { peer, .. } => Some(of_host(agent, peer)),
             Query::Incident { id } | Query::Explain { id } => Some(ledger.scope_of_incident(*id)),
             Query::Document { key } => of_document(key),
             Query::Status
+            | Query::Events { peer: None }
             | Query::History
             | Query::RevisionsInUse
             | Query::Difference { .. }

@@ -53,7 +53,7 @@ calls! {
             Group => Status Peers Peer Incidents Incident Explain WhyNot Documents Document History
                 Mesh RevisionsInUse Proposals Preview Difference Rollback Checks Runbooks Plan
                 Maintenances Alerts Jobs Job AgentlessHosts RaftMembers Counters Stats Secrets
-                Recipients MeshAddress Sources Past TrackRecord,
+                Recipients MeshAddress Sources Past TrackRecord Events,
         }
         Control: Request or Query {
             Group => Streams RunCheck TestNotifier Invite PauseJob ReportAlert Audit VerifyAudit
@@ -94,7 +94,7 @@ calls! {
             History Mesh RevisionsInUse Proposals Preview Difference Rollback Checks Runbooks Plan
             Maintenances Alerts Jobs Job AgentlessHosts RaftMembers Counters Stats Secrets
             Recipients MeshAddress Streams Audit VerifyAudit Diagnose StepOutput CheckHistory
-            Evidence Sources Past TrackRecord,
+            Evidence Sources Past TrackRecord Events,
         Operator(Approver) => Order Propose RunCheckOn TestNotifier PauseJob ReportAlert KeepDrill,
         Operator(Author) => Apply Discover Protect,
         Operator(Admin) => ChangeTrust ChangeOperators Invite InviteEverywhere,

@@ -6,6 +6,7 @@ use protocol::{
     agent::Agent,
     explain::{self, dry_run::planned},
     ledger::incident::{Attempt, Fact, Incident},
+    story::Brief,
     types::{
         id::{IncidentId, Name},
         incident_state::IncidentState,
@@ -30,6 +31,15 @@ pub struct IncidentRow {
     pub acknowledged_by: Option<String>,
     pub failed_notification: Option<String>,
     pub host: String,
+    /// Such as `shop was down`.
+    #[serde(default)]
+    pub effect: String,
+    /// The fact that says most about the cause. It can be empty.
+    #[serde(default)]
+    pub cause: String,
+    /// What has ended it, such as `ended by a restart`.
+    #[serde(default)]
+    pub cure: Option<String>,
     /// `critical`, `warning` or `info`.
     pub severity: String,
     pub owner: Option<String>,
@@ -52,6 +62,18 @@ pub struct IncidentRow {
 
 impl Row for IncidentRow {
     const LIST: &str = "incidents";
+}
+
+/// A change, or a crash that has no incident.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct EventRow {
+    pub at: Timestamp,
+    pub host: String,
+    pub what: String,
+}
+
+impl Row for EventRow {
+    const LIST: &str = "events";
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
@@ -137,8 +159,12 @@ impl IncidentRow {
                 approve_until,
             }
         });
+        let Brief { what, cause, cure, .. } = agent.context().brief_of(incident, at);
         Self {
             id: incident.id,
+            effect: what,
+            cause,
+            cure,
             state: incident.state.as_str().to_owned(),
             waiting: waiting.as_ref().map(|waiting| {
                 // Serde writes the fields of a rule below the name of its variant.

@@ -21,7 +21,7 @@ pub mod envelope;
 pub mod full_status;
 pub mod holds;
 mod incident;
-mod incident_row;
+pub mod incident_row;
 pub mod jobs;
 mod mesh;
 pub mod old_recipes;

@@ -2,13 +2,17 @@
 
 use crate::{cluster::peer_client, context::Daemon};
 use futures::{StreamExt, stream};
+use node_api::views::incident_row::EventRow;
 use node_api::{
     Failure,
     peer_fields::SurveyRequest,
     peer_messages::{PeerRequest, PeerResponse},
     views::discovery::{ProtectionView, UnwatchedRow, sample},
 };
-use node_changes::coverage::{expected_coverage, recorded_coverage};
+use node_changes::{
+    TimelineEvent,
+    coverage::{expected_coverage, recorded_coverage},
+};
 use node_probes::survey::{self, Survey};
 use protocol::{
     document::Probe,
@@ -17,7 +21,8 @@ use protocol::{
         numbered::Numbered,
     },
 };
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use protocol_watch::Watch;
+use std::{cmp::Reverse, collections::BTreeMap, sync::Arc, time::Duration};
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 const DISCOVERY_WITHIN: Duration = Duration::from_secs(20);
@@ -33,6 +38,9 @@ pub(crate) async fn own(daemon: &Daemon, request: &SurveyRequest) -> Result<Surv
             .await
             .map(|()| Survey::default());
     }
+    if request.is_for_events {
+        return Ok(Survey { changes: own_events(daemon).await?, ..Survey::default() });
+    }
     // One at a time, so that requests can't overload the host.
     let _turn = daemon.checks.discovery.survey_turn.lock().await;
     let checks: Vec<_> = {
@@ -40,10 +48,7 @@ pub(crate) async fn own(daemon: &Daemon, request: &SurveyRequest) -> Result<Surv
         let (all, labels) = (agent.ledger().documents().checks(), agent.context().labels());
         all.filter(|check| check.selector.fits(&labels)).cloned().collect()
     };
-    let mut changes = daemon.host.changes.timeline().await?;
-    changes
-        .iter_mut()
-        .for_each(|it| it.title = crate::outgoing::redacted(daemon, &it.title).into());
+    let changes = own_events(daemon).await?;
     let (record, facts) = (&daemon.host.changes, &daemon.host.facts);
     let mut coverage = match request.is_for_discovery {
         true => Box::pin(expected_coverage(record, facts)).await?,
@@ -58,6 +63,30 @@ pub(crate) async fn own(daemon: &Daemon, request: &SurveyRequest) -> Result<Surv
     };
     let survey = Survey { changes, coverage, risks, ..survey::take(facts, &checks).await? };
     Ok(survey.limited_to(daemon.agent().ledger().format()))
+}
+
+/// Changes and crashes, newest first.
+async fn own_events(daemon: &Daemon) -> Result<Vec<TimelineEvent>, String> {
+    let mut all = daemon.host.changes.timeline().await?;
+    all.extend(daemon.host.facts.services().ask(Watch::crashes));
+    all.sort_by_key(|it| Reverse(it.at));
+    all.iter_mut().for_each(|it| it.title = crate::outgoing::redacted(daemon, &it.title).into());
+    Ok(all)
+}
+
+/// Those of one host, or of all that answer at once.
+pub(crate) async fn events(daemon: &Daemon, host: Option<PeerId>) -> Vec<EventRow> {
+    let request = SurveyRequest { is_for_events: true, ..SurveyRequest::default() };
+    let mut rows = Vec::new();
+    for (name, survey) in ask_all(daemon, &request, host).await {
+        let survey =
+            survey.inspect_err(|why| tracing::debug!(%name, %why, "no events")).unwrap_or_default();
+        let row =
+            |it: TimelineEvent| EventRow { at: it.at, host: name.to_string(), what: it.title };
+        rows.extend(survey.changes.into_iter().map(row));
+    }
+    rows.sort_by_key(|it| Reverse(it.at));
+    rows
 }
 
 pub(crate) async fn of_host(daemon: &Daemon, peer: PeerId) -> Result<Survey, Failure> {
@@ -103,7 +132,12 @@ pub(crate) async fn for_status(daemon: &Arc<Daemon>) -> Vec<UnwatchedRow> {
 
 /// Of all hosts that answer. The inventory names the others.
 pub(crate) async fn for_discovery(daemon: &Daemon) -> Vec<(Name, Survey)> {
-    let all = ask_all(daemon, &SurveyRequest { is_for_discovery: true, protects: None }).await;
+    let all = ask_all(
+        daemon,
+        &SurveyRequest { is_for_discovery: true, ..SurveyRequest::default() },
+        None,
+    )
+    .await;
     let answered = all.into_iter().filter_map(|(name, survey)| {
         let survey = survey.inspect_err(|why| tracing::debug!(%name, %why, "no survey")).ok()?;
         Some((name, survey))
@@ -112,8 +146,8 @@ pub(crate) async fn for_discovery(daemon: &Daemon) -> Vec<(Name, Survey)> {
 }
 
 pub(crate) async fn protect_all(daemon: &Daemon, revision: u64) -> ProtectionView {
-    let request = SurveyRequest { is_for_discovery: false, protects: Some(revision) };
-    let failed = ask_all(daemon, &request)
+    let request = SurveyRequest { protects: Some(revision), ..SurveyRequest::default() };
+    let failed = ask_all(daemon, &request, None)
         .await
         .into_iter()
         .filter_map(|(name, it)| Some((name, it.err()?.message)));
@@ -123,16 +157,19 @@ pub(crate) async fn protect_all(daemon: &Daemon, revision: u64) -> ProtectionVie
 async fn ask_all(
     daemon: &Daemon,
     request: &SurveyRequest,
+    only: Option<PeerId>,
 ) -> BTreeMap<Name, Result<Survey, Failure>> {
     let hosts: Vec<_> = {
         let agent = daemon.agent();
-        sample(agent.ledger())
+        let one = only.and_then(|peer| Some((peer, agent.ledger().roster().member(peer)?)));
+        one.map_or_else(|| Vec::from_iter(sample(agent.ledger())), |it| vec![it])
             .into_iter()
             .filter(|(peer, _)| agent.ledger().roster().is_running(*peer))
             .map(|(peer, one)| (peer, one.info().name.clone()))
             .collect()
     };
-    let deadline = tokio::time::Instant::now() + ALL_WITHIN;
+    let deadline =
+        tokio::time::Instant::now() + if request.is_for_events { STATUS_WAITS } else { ALL_WITHIN };
     let rows = stream::iter(hosts).map(|(peer, name)| async move {
         let answer = tokio::time::timeout_at(deadline, ask(daemon, peer, request.clone())).await;
         (

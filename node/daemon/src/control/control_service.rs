@@ -103,6 +103,16 @@ pub(crate) fn carry_out(
             daemon.cluster.health.refresh().await;
         }
         match request {
+            Request::Query(Query::Events { peer }) => {
+                let known = |name: String| {
+                    let found = queries::known_peer(&daemon.agent(), &name);
+                    found.ok_or_else(|| Failure::not_found(format!("there is no host \"{name}\"")))
+                };
+                let host = peer.map(known).transpose()?;
+                Ok(views::envelope::list(
+                    Box::pin(crate::checks::surveys::events(daemon, host)).await,
+                ))
+            }
             Request::Query(Query::Explain { id }) => explain(daemon, id).await,
             Request::Query(query) => answer(daemon, query).await,
             Request::Apply { bundle } => apply(daemon, bundle).await,

@@ -14,10 +14,12 @@ use crate::{
         standing_approvals::rules::standing_approvals_of,
     },
     record::{Record, Trigger, announcement::Announcement},
+    story::short_name,
     text::counted,
     types::{
         healing::RepairKind,
         id::Labels,
+        incident_state::IncidentState,
         time::{Now, Timestamp},
         verdict::Verdict,
     },
@@ -117,7 +119,7 @@ fn section(title: &str, lines: &[String]) -> Option<String> {
 
 /// Covers the seven days before this time.
 pub fn weekly_letter(context: &AgentContext, at: Timestamp) -> Letter {
-    let [mut healed, mut paged, mut failed, mut spared]: [Tally; 4] = Default::default();
+    let [mut healed, mut paged, mut ended, mut failed, mut spared]: [Tally; 5] = Default::default();
     for incident in context.ledger.recent_incidents(at, 7) {
         let Some(name) = name_of(context, incident) else { continue };
         if incident.has_notified() {
@@ -125,6 +127,8 @@ pub fn weekly_letter(context: &AgentContext, at: Timestamp) -> Letter {
             sparing_command(context, incident).into_iter().for_each(|it| spared.add(it));
         } else if incident.was_repaired() {
             healed.add(name.clone());
+        } else if incident.state == IncidentState::Resolved {
+            ended.add(name.clone());
         } else {
             continue;
         }
@@ -135,22 +139,38 @@ pub fn weekly_letter(context: &AgentContext, at: Timestamp) -> Letter {
     let risks = Vec::from_iter(groups(&Vec::from_iter(&risks)).into_iter().map(headline));
     let (found, outages) = (counted(risks.len(), "risk"), [healed.total(), paged.total()]);
     let title = format!("Your week: {} healed, {} needed you, {found}", outages[0], outages[1]);
-    for tally in [&mut healed, &mut paged] {
+    let crashed = crashes(context);
+    let is_calm = outages == [0, 0] && ended.total() == 0 && crashed.total() == 0;
+    for tally in [&mut healed, &mut paged, &mut ended] {
         tally.0.retain(|name, _| !failed.0.contains_key(name));
     }
     let advice = spared.most_frequent().first().map(|(command, count)| {
         format!("A standing approval would have spared {}: {command}", counted(**count, "page"))
     });
     let parts = [
-        (outages == [0, 0]).then(|| "Nothing has failed.".to_owned()),
+        is_calm.then(|| "Nothing has failed.".to_owned()),
         section("Healed without you", &healed.lines()),
         section("Needed you", &paged.lines()),
+        section("Ended by itself", &ended.lines()),
+        section("Crashed, and was restarted by its manager", &crashed.lines()),
         section("Keeps failing", &failed.lines()),
         section("Will break, see `hearten doctor`", &risks),
         advice,
     ];
     let parts = [title.clone() + "."].into_iter().chain(parts.into_iter().flatten());
     Letter { text: Vec::from_iter(parts).join("\n"), title }
+}
+
+/// These have no incident. Each host counts them for a week.
+fn crashes(context: &AgentContext) -> Tally {
+    let all = context.ledger.roster().running().flat_map(|(peer, member)| {
+        let crashed = context.view.all_details(peer).filter(|(_, it)| it.crashes > 0);
+        crashed.map(|(_, it)| {
+            let count = usize::try_from(it.crashes).unwrap_or(usize::MAX);
+            (format!("{} on {}", short_name(&it.service), member.info().name), count)
+        })
+    });
+    Tally(all.collect())
 }
 
 /// The unit or the container of its check.

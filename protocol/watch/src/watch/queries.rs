@@ -18,7 +18,9 @@ use crate::{
     search::restart::Conditions,
     service,
 };
+use protocol_changes::TimelineEvent;
 use protocol_changes::{ServiceNow, Services, Undo};
+use protocol_story::short_name;
 use protocol_types::{
     healing::EarlierOutages,
     id::Name,
@@ -41,6 +43,9 @@ pub enum Follows {
 }
 
 /// For the samplers.
+/// A crash loop must not push the changes out of a timeline.
+const CRASHES_MAX: usize = 6;
+
 impl Watch {
     pub fn is_empty(&self) -> bool {
         self.services.is_empty() && self.told.is_empty()
@@ -59,6 +64,20 @@ impl Watch {
         let all =
             self.services.range(ServiceId::unit(name)..).take_while(move |it| it.0.name == name);
         all.filter(|it| it.0.kind <= ServiceKind::Program)
+    }
+
+    /// The latest crashes after which a manager has restarted its service. They have no incident.
+    pub fn crashes(&self) -> Vec<TimelineEvent> {
+        let all = self
+            .histories()
+            .flat_map(|(id, it)| it.expected.crashes.times().iter().map(move |at| (*at, id)));
+        let mut all = Vec::from_iter(all);
+        all.sort_by_key(|(at, _)| std::cmp::Reverse(*at));
+        let event = |(at, id): (Timestamp, &ServiceId)| {
+            let title = format!("crash: {}, restarted by its manager", short_name(&id.name));
+            TimelineEvent { at, title, ..TimelineEvent::default() }
+        };
+        all.into_iter().take(CRASHES_MAX).map(event).collect()
     }
 
     pub fn files_of(&self, name: &str) -> Option<&protocol_changes::Service> {

@@ -214,7 +214,7 @@ def paused_and_removed(scene, host):
         paused.command("unpause")
     if not scene.problems():
         raise Missed("no one was notified")
-    if "search" in host.run("hearten incident list"):
+    if host.succeeds("hearten incident list | grep 'INC-.*search'"):
         raise FalseAlarm("the stopped container has an incident")
 
 

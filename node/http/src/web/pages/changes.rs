@@ -35,7 +35,7 @@ pub(super) fn timeline(view: &View<'_>, is_folded: bool) -> Markup {
     entries.sort_by_key(|(at, ..)| Reverse(*at));
     html! {
         div id="changes" { @if let Some((latest, ..)) = entries.first() { details.fresh.fold id="timeline" open[!is_folded] {
-            summary { "Changes, the latest at " (date(*latest)) }
+            summary { "Changes and crashes, the latest at " (date(*latest)) }
             ol.scenario.dated { @for (at, mark, text) in entries.iter().take(ENTRIES_MAX) {
                 li { span.at { (date(*at)) } (mark) div { (text) } }
             } }

@@ -98,19 +98,20 @@ pub(super) fn past_list<'a>(
     view: &View<'_>,
     incidents: impl IntoIterator<Item = &'a Incident>,
 ) -> Markup {
+    html! { ol.fixed { @for incident in incidents { (past_row(view, incident)) } } }
+}
+
+pub(super) fn past_row(view: &View<'_>, incident: &Incident) -> Markup {
+    let Brief { what, cause, .. } = problem(view, incident);
     html! {
-        ol.fixed {
-            @for incident in incidents {
-                li {
-                    a href={ "/incidents/" (incident.id) } {
-                        (date(incident.opened_at))
-                        strong { (view.ledger.roster().name(incident.peer)) }
-                        span { (phrase(&problem(view, incident).what)) }
-                        em { (progress(view, incident)) }
-                        @if let Some(end) = incident.closed_at {
-                            b { (duration(end.since(incident.opened_at))) }
-                        }
-                    }
+        li {
+            a href={ "/incidents/" (incident.id) } {
+                (date(incident.opened_at))
+                strong { (view.ledger.roster().name(incident.peer)) }
+                span { (phrase(&what)) }
+                em { (progress(view, incident)) @if !cause.is_empty() { ". " (cause) } }
+                @if let Some(end) = incident.closed_at {
+                    b { (duration(end.since(incident.opened_at))) }
                 }
             }
         }

@@ -3,10 +3,10 @@
 use super::{
     board, forms,
     hosts::{MarkedHost, marked_hosts},
-    incident_lists::{mark_of, open_list, past_list, row},
+    incident_lists::{mark_of, open_list, past_row, row},
     risks,
     view::{ROWS_MAX, View},
-    widgets::{Mark, counted, day_strip, legend, sentence},
+    widgets::{Mark, counted, date, day_strip, legend, sentence},
 };
 use maud::{Markup, html};
 use node_api::views::{Health, PeerRow, PeerState, risks::RiskRow};
@@ -19,7 +19,11 @@ use protocol::{
         service_health::ServiceHealth,
     },
 };
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// In a larger mesh, healthy hosts are small squares without names.
 const SMALL_MESH: usize = 60;
@@ -27,8 +31,9 @@ const SMALL_MESH: usize = 60;
 /// How many hosts of a zone keep their names in a large mesh.
 const NAMED_MAX: usize = 12;
 
-/// A phone has no room for more.
-const PAST_INCIDENTS_MAX: usize = 2;
+/// So many fill the screen of a phone.
+const PAST_ROWS_MAX: usize = 8;
+const DAY: Duration = Duration::from_hours(24);
 
 pub(super) fn page(view: &View<'_>) -> Markup {
     let hosts = marked_hosts(view);
@@ -198,6 +203,23 @@ fn map(view: &View<'_>, hosts: &[MarkedHost<'_>]) -> Markup {
     }
 }
 
+/// The outages that are over, with the changes and crashes among them. Outages get the room first.
+fn past_rows<'a>(view: &View<'_>, incidents: impl Iterator<Item = &'a Incident>) -> Markup {
+    let over =
+        incidents.filter(|it| it.state.is_over()).map(|it| (it.opened_at, past_row(view, it)));
+    let surveys = view.from_hosts.surveys.iter();
+    let events = surveys.flat_map(|(peer, it)| it.changes.iter().map(move |event| (*peer, event)));
+    let mut events = Vec::from_iter(events.filter(|(_, it)| view.at.since(it.at) < DAY));
+    events.sort_by_key(|(_, it)| Reverse(it.at));
+    let events = events.into_iter().map(|(peer, it)| {
+        let host = view.ledger.roster().name(peer);
+        (it.at, html! { li { a href={ "/hosts/" (host) } { (date(it.at)) strong { (host) } span { (it.title) } } } })
+    });
+    let mut rows = Vec::from_iter(over.chain(events).take(PAST_ROWS_MAX));
+    rows.sort_by_key(|(at, _)| Reverse(*at));
+    html! { @if !rows.is_empty() { ol.fixed { @for (_, row) in rows { (row) } } } }
+}
+
 fn last_day(view: &View<'_>) -> Markup {
     let incidents = || view.ledger.recent_incidents(view.at, 1).filter(|it| !it.is_run_by_hand());
     let repaired: Vec<&Incident> = incidents().filter(|one| one.was_repaired()).collect();
@@ -214,8 +236,8 @@ fn last_day(view: &View<'_>) -> Markup {
                 (legend())
                 (day_strip(view.at, incidents()))
                 p.axis.soft { span { "24 hours ago" } span { "now" } }
-                (past_list(view, incidents().filter(|one| one.state.is_over()).take(PAST_INCIDENTS_MAX)))
             }
+            (past_rows(view, incidents()))
             p { a href="/incidents" { "All incidents" } }
         }
     }
