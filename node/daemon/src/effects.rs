@@ -133,6 +133,7 @@ async fn result_of(daemon: &Arc<Daemon>, output: Output) -> Option<Input> {
             );
             url.iter().for_each(|url| message.link_to(url, &notifier));
             daemon.agent().keep_story(&message);
+            crate::notifications::answers::add_buttons(daemon, &notifier, &mut message).await;
             let (incident, notice) = (message.incident, message.notice);
             let result =
                 Box::pin(crate::notifications::couriers::send(daemon, &notifier, &message)).await;

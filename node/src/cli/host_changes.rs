@@ -40,7 +40,8 @@ fn described(session: &Session, key: &DocumentKey) -> Result<Option<Written>, Fa
     }
 }
 
-fn edited(
+/// The text of a document after this edit.
+pub(super) fn edited(
     key: &DocumentKey,
     text: &str,
     edit: impl FnOnce(&mut Table) -> Result<(), Failure>,
@@ -50,12 +51,12 @@ fn edited(
     let mut document = text.parse::<DocumentMut>().map_err(|_malformed| unreadable())?;
     edit(
         document
-            .get_mut("host")
+            .get_mut(key.kind.as_str())
             .and_then(Item::as_array_of_tables_mut)
             .and_then(|all| all.get_mut(0))
             .ok_or_else(unreadable)?,
     )?;
-    Ok(Source { file: format!("host {}", key.name), text: document.to_string() })
+    Ok(Source { file: format!("{} {}", key.kind.as_str(), key.name), text: document.to_string() })
 }
 
 pub(super) fn label(

@@ -53,6 +53,7 @@ mod manual_tests;
 mod migrate;
 mod newer_binary;
 mod notifier_list;
+mod notifier_trust;
 mod notifiers;
 mod operator_commands;
 mod operator_keys;

@@ -77,6 +77,7 @@ pub(super) fn run(session: &Session, command: NotifierCommand) -> Result<(), Fai
         NotifierCommand::Test { name, output } => {
             session.show(Request::TestNotifier { name }, output, answer).map(drop)
         }
+        NotifierCommand::Trust(options) => super::notifier_trust::trust(session, options),
         NotifierCommand::List(shown) => notifier_list::list(session, shown),
         NotifierCommand::Remove(options) => notifier_list::remove(session, options),
     }

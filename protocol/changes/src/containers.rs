@@ -64,7 +64,8 @@ impl Recreation {
             } else {
                 None
             },
-            risks: risks.chain(self.plan.effect_sentences()).collect(),
+            risks: risks.collect(),
+            effects: self.plan.effect_sentences(),
             details: details.collect(),
         }
     }

@@ -138,6 +138,7 @@ impl From<&Offer> for UndoOffer {
             action: offer.list(),
             only,
             risks: risks.into_iter().flatten().collect(),
+            effects: Vec::new(),
             details: first.chain(owners).collect(),
         }
     }

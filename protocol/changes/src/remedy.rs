@@ -53,6 +53,7 @@ fn of_release(all: &[Undo], services: &[String], plan: &Plan) -> UndoOffer {
             None
         },
         risks: Vec::new(),
+        effects: Vec::new(),
         details: details.chain(["Data and migrations stay as they are".to_owned()]).collect(),
     }
 }

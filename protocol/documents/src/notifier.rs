@@ -3,7 +3,10 @@
 use crate::{Mail, Policy, Route, Template, command::Command, spec::ClientSpec};
 use protocol_types::{id::Name, word_enum};
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Notifier {
@@ -16,6 +19,29 @@ pub struct Notifier {
     pub client: ClientSpec,
     /// Whether messages contain what checks, steps and services have printed.
     pub quotes: bool,
+    /// Without it, messages have no buttons that answer.
+    pub answers: Option<Answerers>,
+}
+
+/// The people who may approve, deny and acknowledge from a message.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Answerers {
+    /// Everyone who can read the topic of ntfy.
+    Readers,
+    /// Users of Telegram, by their IDs.
+    Users(BTreeSet<u64>),
+}
+
+impl Answerers {
+    pub const READERS: &str = "readers";
+
+    /// ntfy doesn't say who has tapped.
+    pub fn include(&self, user: Option<u64>) -> bool {
+        match self {
+            Self::Readers => user.is_none(),
+            Self::Users(all) => user.is_some_and(|it| all.contains(&it)),
+        }
+    }
 }
 
 impl Notifier {

@@ -34,7 +34,7 @@ fn since(record: &Record) -> Option<Format> {
         Feature::LastingGuards.since()
     } else if let Record::Announced(_) = record {
         Feature::Risks.since()
-    } else if let Record::Narrated(_) | Record::Rated { .. } = record {
+    } else if let Record::Narrated(_) | Record::Rated { .. } | Record::Answered(_) = record {
         Feature::Stories.since()
     } else {
         record.is_escaped().then(|| record.extension().since())?

@@ -91,7 +91,7 @@ fn signed_part(ledger: &Ledger, record: &Record) -> Option<(Vec<u8>, Description
     })
 }
 
-fn detail(ledger: &Ledger, record: &Record) -> Option<String> {
+pub(crate) fn detail(ledger: &Ledger, record: &Record) -> Option<String> {
     let files = |signed: &SignedBundle| {
         Vec::from_iter(protocol_documents::host_index::file_names(&signed.bundle)).join(", ")
     };

@@ -63,6 +63,7 @@ word_enum! {
         ReadEvidence = "read-evidence",
         ExtendHold = "extend-hold",
         LiftHold = "lift-hold",
+        Answer = "answer",
     }
 }
 
@@ -77,6 +78,7 @@ impl ChangeKind {
                 | Self::Unpause
                 | Self::ReplaceHost
                 | Self::CorrectClock
+                | Self::Answer
         )
     }
 }

@@ -145,6 +145,7 @@ pub fn check_limits(record: &Record) -> Result<(), LimitError> {
         | Record::UpdateProgressed(_)
         | Record::Announced(_)
         | Record::Narrated(_)
+        | Record::Answered(_)
         | Record::Rated { .. }
         | Record::Forgotten { .. } => Ok(()),
     }

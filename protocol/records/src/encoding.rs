@@ -59,6 +59,7 @@ impl Record {
                 | Self::UpdateProgressed(_)
                 | Self::Announced(_)
                 | Self::Narrated(_)
+                | Self::Answered(_)
                 | Self::Rated { .. }
         ) || !is_default(&self.extension())
     }
@@ -78,6 +79,8 @@ impl Serialize for Record {
             escaped::write(5, story, to)
         } else if let Self::Rated { incident, severity } = self {
             escaped::write(6, &(incident, severity), to)
+        } else if let Self::Answered(answer) = self {
+            escaped::write(7, answer, to)
         } else if self.is_escaped() {
             escaped::write(0, &(Plain(self.clone()), self.extension()), to)
         } else {
@@ -110,6 +113,7 @@ impl Escaped for Record {
             6 => content
                 .newtype_variant()
                 .map(|(incident, severity)| Self::Rated { incident, severity }),
+            7 => content.newtype_variant().map(Self::Answered),
             _ => Err(escaped::unknown(number)),
         }
     }

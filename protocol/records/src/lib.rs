@@ -4,6 +4,7 @@ pub mod alert_silence;
 pub mod announcement;
 pub mod attempt_report;
 pub mod budget;
+pub mod chat_answer;
 pub mod check_request;
 mod encoding;
 pub mod epoch;
@@ -325,6 +326,9 @@ pub enum Record {
         incident: IncidentId,
         severity: protocol_documents::Severity,
     },
+    /// The leader has fetched it from Telegram or ntfy.
+    #[serde(skip)]
+    Answered(Box<chat_answer::ChatAnswer>),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

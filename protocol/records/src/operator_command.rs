@@ -271,9 +271,19 @@ impl Order {
         let signature = sign_bytes(key, &self.signed_bytes());
         SignedOrder { order: self, signature, reviews: Vec::new() }
     }
+
+    /// For an answer from a chat. No check of signatures accepts it.
+    pub const fn unsigned(self) -> SignedOrder {
+        let signature = OperatorSignature { key: [0; 32], signature: Vec::new() };
+        SignedOrder { order: self, signature, reviews: Vec::new() }
+    }
 }
 
 impl SignedOrder {
+    pub const fn is_from_chat(&self) -> bool {
+        self.signature.signature.is_empty()
+    }
+
     pub fn signatures(&self) -> impl Iterator<Item = &OperatorSignature> {
         std::iter::once(&self.signature).chain(&self.reviews)
     }

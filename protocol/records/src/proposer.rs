@@ -75,6 +75,7 @@ impl Record {
             | Self::UpdateProgressed(_)
             | Self::Announced(_)
             | Self::Narrated(_)
+            | Self::Answered(_)
             | Self::Rated { .. }
             | Self::NotRebooted { .. } => Author::Leader,
         }
@@ -169,6 +170,7 @@ impl Record {
             | Self::UpdateProgressed(_)
             | Self::Announced(_)
             | Self::Opened { .. } => None,
+            Self::Answered(answer) => Some(answer.incident),
             Self::Narrated(story) => Some(story.incident),
             Self::Rated { incident, .. } => Some(*incident),
         }

@@ -211,7 +211,7 @@ impl AgentContext {
     }
 
     /// Creates a log entry from this agent, stamped with the log's time.
-    pub(crate) fn entry(&self, now: Now, record: Record) -> Entry {
+    pub fn entry(&self, now: Now, record: Record) -> Entry {
         Entry { at: self.clock.now(now), by: self.info.id, term: self.raft_status.term, record }
     }
 }

@@ -21,6 +21,7 @@
 
 pub mod alarms;
 mod announcements;
+pub mod chat_answers;
 pub mod checks;
 pub mod clock_check;
 mod clock_correction;

@@ -95,7 +95,8 @@ impl Agent {
         let browsers = if rule.command_line { &none } else { &context.browsers };
         let is_own = (id, step, host.as_str()) == (incident.id, place, context.info.name.as_str());
         let is_valid = (is_own || context.is_shared_approval(incident, place, signed))
-            && signed.has_approvers(&context.trust, browsers);
+            && (signed.has_approvers(&context.trust, browsers)
+                || context.is_chat_approval(signed, incident.step(place)));
         change.filter(|_| is_valid)
     }
 

@@ -69,6 +69,7 @@ impl AgentContext {
             && incident.step(step).is_some_and(|it| it.is_undo())
             && incident.opened_at <= signed.order.expires
             && (is_by_browser
+                || self.is_chat_approval(signed, incident.step(step))
                 || signed.valid_signatures(&self.trust, &Scope(self.labels()))
                     >= self.trust.thresholds.actions)
     }
@@ -115,6 +116,9 @@ impl AgentContext {
             .approved
             .values()
             .filter(|one| is_for_this(one) || self.is_shared_approval(incident, attempt.step, one))
-            .any(|one| one.has_approvers(&self.trust, browsers))
+            .any(|one| {
+                one.has_approvers(&self.trust, browsers)
+                    || self.is_chat_approval(one, incident.step(attempt.step))
+            })
     }
 }

@@ -122,6 +122,13 @@ pub fn line(ledger: &Ledger, incident: &Incident, line: &TimelineEntry) -> Strin
         Fact::Approved(place, by) if by == crate::ledger::standing_approvals::rules::STANDING_APPROVER => {
             format!("step {} is allowed by {by}", step(incident, *place))
         }
+        // Only those who have answered from a chat have a space in their names.
+        Fact::Approved(place, by) if by.contains(' ') => {
+            format!("step {} is approved by {by}", step(incident, *place))
+        }
+        Fact::Denied(place, by, _) if by.contains(' ') => {
+            format!("step {} is denied by {by}", step(incident, *place))
+        }
         Fact::Approved(place, operator) => {
             format!("step {} is approved by operator {operator}", step(incident, *place))
         }

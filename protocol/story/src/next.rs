@@ -6,7 +6,10 @@ use crate::{
     remedy::Remedy,
     words::{capitalized, is_plain, listed, sentences, short_name},
 };
-use protocol_types::{shared_change::EditId, time::format_span};
+use protocol_types::{
+    shared_change::EditId,
+    time::{Timestamp, format_span},
+};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -29,6 +32,8 @@ pub enum Next {
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Question {
+    /// The place of the step, and the end of the request. `None` if it was answered meanwhile.
+    pub request: Option<(u32, Timestamp)>,
     pub step: StepName,
     /// Whether it undoes a change, whatever its name is.
     pub is_undo: bool,
@@ -183,7 +188,7 @@ impl Story {
         let reason = question.reason.iter().map(|it| format!("Hearten asks first, because {it}"));
         let of_undo = match &self.findings.remedy {
             _ if !question.is_undo => Vec::new(),
-            Some(Remedy::Undo(offer)) => offer.risks.clone(),
+            Some(Remedy::Undo(offer)) => [&offer.risks[..], &offer.effects].concat(),
             Some(Remedy::Manual { .. }) | None => {
                 let hints = self.findings.causes.iter().filter(|it| matches!(it, Cause::Hint(_)));
                 hints.map(Cause::to_string).collect()
@@ -194,17 +199,27 @@ impl Story {
 }
 
 impl Question {
+    /// What `hearten approve --change` must name. `None` if the host has not said what it would undo.
+    pub fn change_to_approve(&self) -> Option<String> {
+        let own = Some(self.change.clone()).filter(|it| !it.is_empty());
+        self.shared().map(|it| it.edit.to_string()).or(own)
+    }
+
+    /// Whether its approval also covers the other hosts of its message.
+    pub fn is_shared(&self) -> bool {
+        self.shared().is_some()
+    }
+
     fn shared(&self) -> Option<&SharedQuestion> {
         self.shared.as_ref().filter(|_| !self.change.is_empty())
     }
 
     fn command(&self, story: &Story) -> String {
         let id = story.incident;
-        match self.shared() {
+        match self.change_to_approve() {
             _ if !self.is_undo => format!("`hearten approve {id}`"),
-            Some(shared) => format!("`hearten approve {id} --change {}`", shared.edit),
-            None if self.change.is_empty() => format!("See `hearten incident explain {id}`."),
-            None => format!("`hearten approve {id} --change {}`", self.change),
+            Some(change) => format!("`hearten approve {id} --change {change}`"),
+            None => format!("See `hearten incident explain {id}`."),
         }
     }
 

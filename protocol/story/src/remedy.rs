@@ -20,8 +20,10 @@ pub struct UndoOffer {
     pub action: String,
     /// Set if it takes back the change of this one path or container, and touches nothing else.
     pub only: Option<String>,
-    /// Sentences about what would return, open or be lost. No message cuts them.
+    /// Sentences about what would return or open. No message cuts them, and only a key approves them.
     pub risks: Vec<String>,
+    /// Sentences about what else it would touch. No message cuts them either.
+    pub effects: Vec<String>,
     /// Sentences that only pages and commands show.
     pub details: Vec<String>,
 }
@@ -37,16 +39,27 @@ pub enum ManualStep {
 }
 
 impl Remedy {
+    pub const fn is_undo_without_risk(&self) -> bool {
+        matches!(self, Self::Undo(offer) if offer.risks.is_empty())
+    }
+
     pub(crate) fn texts(&mut self, items_max: usize) -> Vec<&mut String> {
         match self {
-            Self::Undo(UndoOffer { action, only, risks, details }) => {
+            Self::Undo(UndoOffer { action, only, risks, effects, details }) => {
                 details.truncate(items_max);
+                effects.truncate(items_max);
                 // No risk may get lost, so further ones join the last.
                 if risks.len() > items_max {
                     let rest = risks.split_off(items_max - 1).join(". ");
                     risks.push(rest);
                 }
-                [action].into_iter().chain(only).chain(risks).chain(details).collect()
+                [action]
+                    .into_iter()
+                    .chain(only)
+                    .chain(risks)
+                    .chain(effects)
+                    .chain(details)
+                    .collect()
             }
             Self::Manual {
                 why,
@@ -76,8 +89,8 @@ impl ManualStep {
 impl fmt::Display for Remedy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let all = match self {
-            Self::Undo(UndoOffer { action, risks, details, .. }) => {
-                [&[format!("An undo would {action}")][..], risks, details].concat()
+            Self::Undo(UndoOffer { action, risks, effects, details, .. }) => {
+                [&[format!("An undo would {action}")][..], risks, effects, details].concat()
             }
             Self::Manual { why, step } => {
                 let why = (!why.is_empty()).then(|| format!("No undo is offered, because {why}"));

@@ -130,7 +130,13 @@ fn mask_reaches_each_text_of_a_host() {
         Cause::Unrecorded(vec![secret()]),
     ];
     let all = || vec![secret(); 20];
-    let offer = UndoOffer { action: secret(), only: Some(secret()), risks: all(), details: all() };
+    let offer = UndoOffer {
+        action: secret(),
+        only: Some(secret()),
+        risks: all(),
+        effects: all(),
+        details: all(),
+    };
     let mut findings = HostFindings { causes, remedy: Some(Remedy::Undo(offer)) };
     findings.change_texts(|it| it.replace("hunter2", "x"));
     assert!(!format!("{findings:?}").contains("hunter2"), "{findings:?}");

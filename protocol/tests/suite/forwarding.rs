@@ -2,6 +2,7 @@
 //! and by another peer, and a table of all fields with a limited size.
 
 use crate::common::{ended, evidence_by, failing, founding, id, info, name, ordered, signed};
+use protocol::record::chat_answer::{ChatAnswer, Choice};
 use protocol::{
     codec,
     document::bundle::BUNDLE_BYTES_MAX,
@@ -119,6 +120,16 @@ fn table() -> Vec<(Record, bool, bool)> {
         (Record::Announced(Box::default()), false, true),
         (Record::Narrated(Box::default()), false, true),
         (Record::Rated { incident, severity: protocol::document::Severity::Info }, false, true),
+        (
+            Record::Answered(Box::new(ChatAnswer {
+                notifier: name("ops"),
+                user: None,
+                incident,
+                choice: Choice::Acknowledge,
+            })),
+            false,
+            true,
+        ),
         (Record::Streamed { batch: Batch::place(name("s"), "t".to_owned(), 0, 0) }, false, true),
         (Record::Claimed { incident, attempt, operation: [1; 32] }, true, false),
         (Record::Operated { operation: 1, report: ended(Outcome::Failed) }, true, false),
@@ -184,6 +195,7 @@ fn table() -> Vec<(Record, bool, bool)> {
             | Record::UpdateProgressed(_)
             | Record::Announced(_)
             | Record::Narrated(_)
+            | Record::Answered(_)
             | Record::Rated { .. }
             | Record::NotRebooted { .. } => {}
         }

@@ -44,6 +44,7 @@ mod agent_without_runbook;
 mod agent_worker;
 mod alert_silences;
 mod certain_silence;
+mod chat_answers;
 mod check_overrides;
 mod clock_correction;
 mod common;

@@ -9,6 +9,7 @@ mod agentless_hosts;
 mod at_most_once;
 mod authorised;
 mod budgets;
+mod chat_answers;
 mod confirmed;
 mod cooldown;
 mod default_limits;
@@ -93,6 +94,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(shared_undos::SharedUndos),
         Box::new(package_holds::PackageHolds::default()),
         Box::new(lockout_first::LockoutFirst),
+        Box::new(chat_answers::ChatAnswers::default()),
         Box::new(standing_approvals::StandingApprovals::default()),
     ]
 }

@@ -129,6 +129,10 @@ pub trait Observed: Debug {
     fn log(&self) -> &[Logged];
     fn truth(&self) -> &Ledger;
     fn elections(&self) -> u32;
+    /// Returns the taps of trusted people on the buttons of messages.
+    fn genuine_answers(&self) -> &[protocol::record::chat_answer::ChatAnswer] {
+        &[]
+    }
     /// Returns how many peers, without the leader, could have witnessed a silence when its incident
     /// was opened.
     fn able_to_attest(&self, incident: IncidentId) -> usize;

@@ -168,6 +168,8 @@ pub(crate) enum EventAction {
     Maintenance,
     Approve,
     Deny,
+    Tap,
+    ForgeTaps,
     Alert,
     AlertEnds,
     Job,

@@ -210,6 +210,10 @@ pub(crate) enum HostAction {
     Run(Name),
     /// An operator approves (`true`) or denies (`false`) the waiting steps for the host.
     Answer(bool),
+    /// A trusted person taps "Approve" in the latest message about the host.
+    Tap,
+    /// Replayed, forged, late and foreign answers arrive for all messages about the host.
+    ForgeTaps,
     /// The host writes its own documents to the log, without an operator's signature.
     Forge,
 }

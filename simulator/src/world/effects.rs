@@ -67,6 +67,7 @@ impl World<'_> {
                 self.take_evidence(daemon, *incident, items);
             }
             Output::Notify { message, .. } => {
+                self.add_buttons(daemon.peer, message);
                 if !message.others.is_empty() {
                     self.tell("", &format!("one message: {}", message.title));
                 }

@@ -115,6 +115,8 @@ impl World<'_> {
                 self.order(Action::RunRunbook { runbook, peer, reason });
             }
             HostAction::Answer(yes) => self.answer_questions_about(peer, *yes),
+            HostAction::Tap => self.tap(peer),
+            HostAction::ForgeTaps => self.forge_taps(peer),
             HostAction::Break(check, says) => {
                 self.break_service((peer, check.clone()), *says);
                 self.note(peer, &format!("{check} breaks"));

@@ -33,6 +33,7 @@ mod random_faults;
 mod services;
 pub(crate) mod state;
 mod steps;
+mod taps;
 mod uplinks;
 
 use crate::{invariants, rng::Random, scenario::Scenario, trace::Trace};
@@ -127,6 +128,7 @@ impl<'s> World<'s> {
             planned_interrupts: Vec::new(),
             last_worker: None,
             nonce: 1,
+            taps: taps::Taps::default(),
             invariants: if scenario.model.is_fast { Vec::new() } else { invariants::all() },
             violation: None,
         };

@@ -113,6 +113,10 @@ impl Observed for World<'_> {
         &self.raft.log
     }
 
+    fn genuine_answers(&self) -> &[protocol::record::chat_answer::ChatAnswer] {
+        &self.taps.genuine
+    }
+
     fn stopped_since(&self, service: &(PeerId, Name)) -> Option<Duration> {
         let (status, since) = self.given_status(service)?;
         (status == protocol::types::service_status::ServiceStatus::Stopped).then_some(since)

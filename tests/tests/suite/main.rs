@@ -94,6 +94,7 @@ mod strangers;
 mod structure;
 mod surgeons;
 mod takeover;
+mod taps;
 mod team;
 mod top;
 mod unusual;

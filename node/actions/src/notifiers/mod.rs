@@ -12,6 +12,7 @@ mod services;
 mod slack;
 pub mod smtp;
 mod smtp_connection;
+pub mod taps;
 mod urgency;
 pub mod webhook;
 
@@ -349,7 +350,9 @@ fn way<'a>(
         Channel::Ntfy { url, token, priority } => {
             let link = message.facts.get("link").map_or("", String::as_str);
             let text = services::keeping_link(&message.text, link, NTFY_TEXT_BYTES_MAX, shortened);
-            let mut post = Post::new(&filled(url)?, "text/plain; charset=utf-8", text.into_bytes());
+            let url = filled(url)?;
+            let mut post = Post::new(&url, "text/plain; charset=utf-8", text.into_bytes());
+            post.headers.extend(taps::actions_in_ntfy(message, &url).map(|it| ("actions", it)));
             let over = !message.news.is_call();
             let tag = match (over, message.news.is_bad_news()) {
                 (false, _) => "rotating_light",

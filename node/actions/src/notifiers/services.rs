@@ -33,6 +33,8 @@ struct Content<'a> {
     urgency: Urgency,
     /// The page of the incident.
     link: Option<&'a str>,
+    /// The labels and the codes of the buttons that answer.
+    buttons: Vec<(&'static str, &'a String)>,
 }
 
 struct Api {
@@ -91,8 +93,14 @@ const TELEGRAM: Api = Api {
             "link_preview_options": { "is_disabled": true },
             "disable_notification": it.urgency.is_silent(),
         });
-        if let Some(link) = it.link.filter(|link| fits_a_button(link)) {
-            body["reply_markup"] = json!({ "inline_keyboard": [[{ "text": OPEN, "url": link }]] });
+        let answers =
+            it.buttons.iter().map(|(text, code)| json!({ "text": text, "callback_data": code }));
+        let link =
+            it.link.filter(|link| fits_a_button(link)).map(|it| json!({ "text": OPEN, "url": it }));
+        let mut rows = vec![Vec::from_iter(answers), Vec::from_iter(link)];
+        rows.retain(|it| !it.is_empty());
+        if !rows.is_empty() {
+            body["reply_markup"] = json!({ "inline_keyboard": rows });
         }
         body
     },
@@ -220,6 +228,7 @@ pub(super) fn request(service: Service, account: &Account<'_>, message: &Notific
         title: cut(&message.title, TITLE_MAX),
         text: keeping_link(&(api.escape)(&message.text, link), link, api.text_max, cut),
         urgency: Urgency::of(message),
+        buttons: super::taps::buttons_in(message).collect(),
         link: Some(link).filter(|link| (1..=LINK_MAX).contains(&link.len())),
     };
     let body = (api.body)(&content).to_string().into_bytes();

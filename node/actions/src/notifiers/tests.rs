@@ -41,6 +41,7 @@ pub(super) fn notifier(channel: &Channel) -> Notifier {
         policy,
         client: Default::default(),
         quotes: true,
+        answers: None,
     }
 }
 

@@ -7,7 +7,10 @@ use super::{
 use crate::{checks::check_runner, context::Daemon, steps::step_error::StepError};
 use node_changes::Explanation;
 use node_system::services::uptime;
-use protocol::types::{id::IncidentId, shared_change::EditId, verdict::Verdict};
+use protocol::{
+    story::Remedy,
+    types::{id::IncidentId, shared_change::EditId, verdict::Verdict},
+};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -38,7 +41,7 @@ pub(crate) async fn verdict_after_start(
 pub(crate) async fn run(
     daemon: &Daemon,
     incident: IncidentId,
-    approved: Option<String>,
+    (approved, is_from_chat): (Option<String>, bool),
     check: &CheckCall,
 ) -> Result<String, StepError> {
     let changes = &daemon.host.changes;
@@ -63,6 +66,11 @@ pub(crate) async fn run(
         offer = present().await?.ok_or(StepError::declined(format!(
             "an earlier release has offered change {approved}, which may hold data or other edits"
         )))?;
+    }
+    if is_from_chat
+        && !offer.diagnosis.findings.remedy.as_ref().is_some_and(Remedy::is_undo_without_risk)
+    {
+        return Err(StepError::declined("it has a risk here, so it needs the key of an operator"));
     }
     let Explanation { undo, first, involved, .. } = offer;
     Restoration { daemon, undo, first, involved, check: Some(check) }

@@ -169,6 +169,20 @@ pub(crate) enum RunbookCommand {
     Promote(super::PromoteOptions),
 }
 
+#[derive(Debug, Args)]
+pub(crate) struct TrustNotifierOptions {
+    #[arg(value_parser = parse_name)]
+    pub(crate) name: Name,
+    /// The IDs of all users of Telegram who may answer. Default: the user of a private chat.
+    #[arg(value_name = "USER")]
+    pub(crate) users: Vec<u64>,
+    /// Take the buttons away. Those of earlier messages stop working too.
+    #[arg(long, conflicts_with = "users")]
+    pub(crate) withdraw: bool,
+    #[command(flatten)]
+    pub(crate) change: ChangeOptions,
+}
+
 #[derive(Debug, Subcommand)]
 pub(crate) enum NotifierCommand {
     /// Ask for what is missing, send a test message, and apply the notifier.
@@ -180,6 +194,8 @@ pub(crate) enum NotifierCommand {
         #[command(flatten)]
         output: Shown,
     },
+    /// Let people approve, deny and acknowledge with the buttons of a message, in Telegram or ntfy.
+    Trust(TrustNotifierOptions),
     /// List the notifiers.
     List(Shown),
     /// Remove a notifier, and the secrets that were added with it.

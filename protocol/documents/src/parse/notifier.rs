@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     Channel, Notifier, Security, Template, Where,
-    notifier::{Service, ServiceChannel, WebhookRequest},
+    notifier::{Answerers, Service, ServiceChannel, WebhookRequest},
     schema::{DURATION_MAX, Value, table, words},
     spec::connection::{ClientSpec, PROXY},
 };
@@ -118,6 +118,8 @@ table! {
     text: TEMPLATE, example = "{why}. {explain}";
     /// Quotes the lines of checks, steps and the journal that explain the problem.
     quotes: Value::Boolean, since = 6, default = "true";
+    /// Who may answer with the buttons of a message: the IDs of users in Telegram, or `"readers"` for all who can read the topic in ntfy.
+    answers: Value::List(&SHORT_TEXT, 50), since = 10, needs = "kind=ntfy|telegram", example = "[\"readers\"]";
     /// Repeats the notification at this interval until someone acknowledges the incident.
     repeat: Value::Duration { min: Duration::from_secs(60), max: DURATION_MAX }, example = "4h";
     /// Another notifier that is used if no one acknowledges the incident in time.
@@ -183,6 +185,7 @@ fn notifier(reader: &mut Reader<'_, '_>) -> Option<Notifier> {
     }
     let template = |key| Template::parse(reader.text(key)?).ok();
     let (title, text, body) = (template("title"), template("text"), template("body"));
+    let answers = answerers(reader, kind);
     let name = reader.name("name")?;
     Some(Notifier {
         name,
@@ -193,7 +196,29 @@ fn notifier(reader: &mut Reader<'_, '_>) -> Option<Notifier> {
         policy,
         client,
         quotes,
+        answers,
     })
+}
+
+fn answerers(reader: &mut Reader<'_, '_>, kind: Kind) -> Option<Answerers> {
+    let written = Some(reader.texts("answers")).filter(|it| !it.is_empty())?;
+    let (message, hint) = if kind != Kind::Ntfy {
+        match written.iter().map(|it| it.parse()).collect() {
+            Ok(users) => return Some(Answerers::Users(users)),
+            Err(_name) => (
+                "\"answers\" must have the IDs of users, because a name can pass to someone else",
+                "write answers = [\"123456789\"]",
+            ),
+        }
+    } else if written != [Answerers::READERS] {
+        ("ntfy doesn't say who has tapped a button", "write answers = [\"readers\"]")
+    } else if !reader.has("token") {
+        ("\"answers\" needs a topic behind a login", TOKEN.1)
+    } else {
+        return Some(Answerers::Readers);
+    };
+    reader.complain("answers", message, Some(hint));
+    None
 }
 
 /// The `ca` of a mail server is in its channel.

@@ -124,6 +124,7 @@ impl Notifier {
             policy,
             client: ClientSpec::default(),
             quotes,
+            answers: None,
         }
     }
 }

@@ -4,6 +4,7 @@ pub(crate) mod after_attempt;
 pub mod approvals;
 pub mod assignments;
 pub mod attempts;
+pub mod chat_answers;
 pub mod claims;
 pub mod failed_starts;
 pub(crate) mod formats;
@@ -260,6 +261,7 @@ impl Ledger {
             Record::UpdateProgressed(it) => {
                 package_holds::rules::record_progress(self, context, it)
             }
+            Record::Answered(answer) => chat_answers::answer(self, context, answer),
             Record::Narrated(story) => crate::stories::record(self, story),
             Record::Rated { incident, severity } => {
                 severity::rate(self, context, *incident, *severity)

@@ -126,7 +126,7 @@ pub(crate) fn scope_of(ledger: &Ledger, action: &Action) -> Scope {
     scope.unwrap_or(Scope::MESH)
 }
 
-fn carry_out(
+pub(super) fn carry_out(
     ledger: &mut Ledger,
     context: &Context,
     signed: &SignedOrder,

@@ -225,6 +225,7 @@ impl Narrator<'_> {
             hosts: all.incidents().map(|it| context.ledger.roster().name(it.peer)).collect(),
         });
         Question {
+            request: incident.open_request().map(|it| (it.step, it.until)),
             step: step_name(incident, step),
             is_undo: step.is_undo(),
             service: printable(service).into_owned(),

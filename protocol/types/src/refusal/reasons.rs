@@ -114,6 +114,10 @@ reasons! {
         HoldHasChanged,
         #[error("it must be about one trial or one hold")]
         UnclearProgress,
+        #[error("this person may not answer through this notifier")]
+        ForeignAnswer,
+        #[error("this step needs the key of an operator")]
+        AnswerNeedsKey,
     }
 }
 

@@ -262,6 +262,8 @@ impl Names<'_> {
             EventAction::Close => host(HostAction::Close),
             EventAction::Approve => host(HostAction::Answer(true)),
             EventAction::Deny => host(HostAction::Answer(false)),
+            EventAction::Tap => peer(HostAction::Tap),
+            EventAction::ForgeTaps => peer(HostAction::ForgeTaps),
             EventAction::Alert => alert(true),
             EventAction::AlertEnds => alert(false),
             EventAction::SurgeonDies => surgeons(HostAction::Kill),

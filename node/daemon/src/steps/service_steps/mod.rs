@@ -210,6 +210,7 @@ impl Repair<'_> {
             }
             None => approved,
         };
+        let approved = (approved, daemon.agent().is_approved_in_chat(order));
         self.in_time(Outcome::Unknown, undo::run(daemon, order.incident, approved, &check)).await
     }
 

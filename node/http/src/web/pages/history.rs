@@ -153,6 +153,7 @@ const fn verb(kind: ChangeKind) -> &'static str {
         ChangeKind::ExtendHold => "extended",
         ChangeKind::LiftHold => "lifted",
         ChangeKind::Apply => "applied revision",
+        ChangeKind::Answer => "passed on an answer to",
         ChangeKind::Approve => "approved a step of",
         ChangeKind::Deny => "denied a step of",
         ChangeKind::Acknowledge => "acknowledged",
