@@ -149,8 +149,10 @@ impl Investigation {
                 sites: &sites,
                 hosts: &self.symptom.hosts,
             };
-            let findings =
+            let mut findings =
                 findings_with_plans(&failure, &|all| contract::plan_offer(&self.store, all));
+            host.shared::<crate::unmanaged::Unmanaged>()
+                .add_to(&mut findings.diagnosis.findings.causes);
             inputs::record(&self.symptom.check, &failure, std::mem::take(&mut self.logs.lock()));
             let shared_cause = full.map(|full| SharedCause::Disk(full.mount.clone()));
             let is_inside = |it: &Server| containers.is_some_and(|all| all.is_inside(&it.host));

@@ -81,6 +81,7 @@ mod store;
 mod tests;
 mod touches;
 mod unloaded;
+mod unmanaged;
 pub mod updates;
 mod waits;
 mod watcher;

@@ -231,7 +231,8 @@ impl Failure<'_> {
     }
 
     fn symptoms(&self, focus: Option<usize>, passwords: &Passwords) -> impl Iterator<Item = Cause> {
-        let closed = self.closed_ports.first().copied().map(Cause::ClosedPort);
+        let closed =
+            self.closed_ports.first().map(|&port| Cause::ClosedPort { port, former: None });
         let waiting = self.involved.iter().rev().find_map(|one| one.waiting.clone());
         let state = focus.and_then(|place| self.state_of(place, passwords));
         [closed, waiting.map(Cause::Waiting), state].into_iter().flatten()

@@ -46,7 +46,11 @@ pub enum Cause {
         service: String,
         line: Option<String>,
     },
-    ClosedPort(u16),
+    /// With the program that had it, if that belonged to no service.
+    ClosedPort {
+        port: u16,
+        former: Option<Program>,
+    },
     /// What its workers wait for, or which job has stopped it.
     Waiting(String),
     /// A new line of a log. Without a service, it is from that of the failing one.
@@ -91,6 +95,14 @@ pub struct NamedChange {
     /// The files that have come with it.
     pub with: Option<String>,
     pub further_changes: usize,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Program {
+    pub name: String,
+    pub user: String,
+    /// Its working directory.
+    pub folder: String,
 }
 
 word_enum! {
@@ -159,7 +171,10 @@ impl fmt::Display for Cause {
             Self::Down { service, line } => {
                 write!(f, "{service} doesn't run{}", framed(": ", line.as_ref()))
             }
-            Self::ClosedPort(port) => write!(f, "nothing listens on port {port}"),
+            Self::ClosedPort { port, former: None } => write!(f, "nothing listens on port {port}"),
+            Self::ClosedPort { port, former: Some(Program { name, user, folder }) } => {
+                write!(f, "nothing listens on port {port}, where {user} ran {name} in {folder}")
+            }
             Self::Logged { service: Some(service), line } => write!(f, "{service} logs: {line}"),
             Self::Differs { host, first, more: 0 } => {
                 write!(f, "It works on {host}, which differs: {first}")
@@ -202,7 +217,7 @@ impl Cause {
     pub const fn is_of_services(&self) -> bool {
         matches!(
             self,
-            Self::ClosedPort(_) | Self::Waiting(_) | Self::Down { .. } | Self::Logged { .. }
+            Self::ClosedPort { .. } | Self::Waiting(_) | Self::Down { .. } | Self::Logged { .. }
         )
     }
 
@@ -212,7 +227,7 @@ impl Cause {
             Self::Text(_) | Self::Change(_) | Self::OnHost { .. } => 0,
             Self::Shortage(_) | Self::Server { .. } => 1,
             Self::Down { .. } => 2,
-            Self::ClosedPort(_) | Self::Waiting(_) => 3,
+            Self::ClosedPort { .. } | Self::Waiting(_) => 3,
             Self::Logged { .. } => 4,
             Self::StepOutput(_) => 5,
             Self::Symptom { .. } => 6,
@@ -243,7 +258,7 @@ impl Cause {
             }
             Self::Symptom { subject: Some(_), text } if is_first => format!("It {text}"),
             Self::Symptom { subject: Some(subject), text } => format!("{} {text}", short(subject)),
-            Self::OnHost { .. } | Self::ClosedPort(_) => capitalized(&self.to_string()),
+            Self::OnHost { .. } | Self::ClosedPort { .. } => capitalized(&self.to_string()),
             Self::Text(_)
             | Self::Shortage(_)
             | Self::Waiting(_)
@@ -279,7 +294,12 @@ impl Cause {
                 folders.truncate(ITEMS_MAX);
                 folders.iter_mut().collect()
             }
-            Self::ClosedPort(_) | Self::Unrelated(_) | Self::NoGoodState => Vec::new(),
+            Self::ClosedPort { former: Some(Program { name, user, folder }), .. } => {
+                vec![name, user, folder]
+            }
+            Self::ClosedPort { former: None, .. } | Self::Unrelated(_) | Self::NoGoodState => {
+                Vec::new()
+            }
         }
     }
 }

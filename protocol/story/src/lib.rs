@@ -28,7 +28,7 @@ mod words;
 
 pub use attempts::{Credit, StepName, Tried, TriedResult};
 pub use brief::Brief;
-pub use cause::{Cause, ChangeKind, HostFindings, NamedChange};
+pub use cause::{Cause, ChangeKind, HostFindings, NamedChange, Program};
 pub use effect::{
     Condition, Effect, Elsewhere, Group, HostCondition, JobCondition, LostServices, Part, Problem,
 };

@@ -56,8 +56,12 @@ fn logged(line: &str) -> Cause {
 
 #[test]
 fn alarm_has_the_effect_the_two_best_facts_and_one_question() {
-    let causes =
-        vec![edit(), Cause::ClosedPort(80), logged("connect() failed"), Cause::Unrelated(3)];
+    let causes = vec![
+        edit(),
+        Cause::ClosedPort { port: 80, former: None },
+        logged("connect() failed"),
+        Cause::Unrelated(3),
+    ];
     assert_eq!(
         asked(causes, restore()).lines().text(),
         "shop keeps crashing on web-1. lb-1 still serves.\n\

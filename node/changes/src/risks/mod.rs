@@ -20,7 +20,7 @@ mod server_tests;
 
 pub use look::TestPolicy;
 
-use crate::{Changes, loads};
+use crate::{Changes, loads, unmanaged::Unmanaged};
 use look::{Look, Occasion};
 use node_system::{
     HostResult,
@@ -75,6 +75,7 @@ impl RiskSearch {
             return Ok(None);
         }
         memory.latest = Some((now, saved_at));
+        Unmanaged::update(facts, &services).await?;
         let look = Look { changes, facts, policy: &policy(), occasion: Occasion::Routine };
         let found = look.at_all(&mut memory, services).await?;
         Ok(Some(memory.ripening.ripe(found.risks, now)))
