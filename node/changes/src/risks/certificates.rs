@@ -6,8 +6,13 @@ use super::{
 };
 use futures::{StreamExt, stream};
 use node_system::{
-    HostResult, access, certificates::Trust, facts::service_memory::wall_clock, inventory,
-    managers::systemd::journal, services::uptime, sites,
+    HostResult, access,
+    certificates::Trust,
+    facts::service_memory::wall_clock,
+    inventory,
+    managers::{engines::Container, systemd::journal},
+    services::uptime,
+    sites,
 };
 use protocol::types::{risk::Risk, time::Timestamp};
 use protocol_changes::log_quote::last_words;
@@ -28,12 +33,13 @@ const ASK_EVERY: Duration = Duration::from_secs(3 * 3_600);
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 const AT_ONCE: usize = 8;
 const FILE_BYTES_MAX: u64 = 256 << 10;
+const CONTAINER_LINES: u32 = 2_000;
 const ERRORS_COUNT_FOR: Duration = Duration::from_secs(3 * 86_400);
 
 /// HTTPS, mail, LDAP, DNS, AMQP and MQTT. Any other port could take a handshake for an attack.
 const TLS_PORTS: [u16; 8] = [443, 465, 636, 853, 993, 995, 5671, 8883];
 
-/// Where tools of renewal log. A server that renews by itself has its own journal.
+/// Where tools of renewal log. A server that renews by itself has its own log.
 const RENEWAL_LOGS: [&str; 3] = [
     "/var/log/letsencrypt/letsencrypt.log.1",
     "/var/log/letsencrypt/letsencrypt.log",
@@ -55,6 +61,7 @@ struct Port {
     name: Option<String>,
     address: SocketAddr,
     service: String,
+    is_container: bool,
     reload: String,
 }
 
@@ -82,7 +89,7 @@ async fn ports(look: &Look<'_>, running: &[Running]) -> HostResult<Vec<Port>> {
         let tool =
             if is_container { ["docker", "restart"] } else { ["systemctl", "reload-or-restart"] };
         let reload = command_line(&[tool[0], tool[1], service]);
-        Port { subject, name, address, service: service.to_owned(), reload }
+        Port { subject, name, address, service: service.to_owned(), is_container, reload }
     };
     let found = sites::all(look.facts).await;
     let sites = found.as_ref().as_ref()?.sites.iter();
@@ -208,10 +215,15 @@ fn parsed(chain: &Chain, is_root: impl Fn(&[u8]) -> bool) -> Vec<Certificate> {
 /// The latest line that has an error and the name.
 async fn renewal_error(name: &str, port: Option<&Port>) -> HostResult<Option<String>> {
     let since = protocol_changes::earlier(wall_clock(), ERRORS_COUNT_FOR);
-    let mut text = String::new();
-    if let Some(port) = port.filter(|it| it.service.ends_with(".service")) {
-        text = journal::between(&format!("--unit={}", port.service), since, None).await;
-    }
+    let mut text = match port {
+        Some(Port { service, is_container: true, .. }) => {
+            Container::find(service, None).await?.log(CONTAINER_LINES).await?
+        }
+        Some(Port { service, .. }) if service.ends_with(".service") => {
+            journal::between(&format!("--unit={service}"), since, None).await
+        }
+        Some(_) | None => String::new(),
+    };
     let logs = blocking(|| {
         let is_recent = |path: &&Path| {
             let age = path
