@@ -120,6 +120,20 @@ fn step_with_unknown_outcome_is_not_repeated_and_notifies_once() {
 }
 
 #[test]
+fn no_one_is_asked_about_an_interrupted_step_that_has_helped() {
+    let mut driver = Driver::of(3);
+    driver.effects.insert("restart".to_owned(), Effect::Hangs);
+    driver.fails(2);
+    driver.until("executed", |driver| !driver.executed().is_empty());
+    driver.restart(2);
+    driver.pass(2_000);
+    driver.host(2).verdict = Verdict::Pass;
+    driver.until("resolved", |driver| state(driver) == Some(IncidentState::Resolved));
+    let is_call = |output: &Output| matches!(output, Output::Notify { message, .. } if message.news.is_call());
+    assert_eq!(driver.count(is_call), 0, "{:#?}", driver.messages());
+}
+
+#[test]
 fn late_report_of_an_unknown_outcome_sends_no_second_notification() {
     let mut driver = Driver::of(3);
     driver.effects.insert("restart".to_owned(), Effect::Hangs);

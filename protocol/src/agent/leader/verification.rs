@@ -194,6 +194,11 @@ impl AgentContext {
         match outcome {
             // The step did not run, so there is nothing to verify.
             Some(Outcome::Refused) => return at >= ended_at.plus(AFTER_REFUSED_ATTEMPT),
+            // The check may show that the step has helped. Then no person has to decide.
+            Some(Outcome::Unknown) if incident.stuck().is_some() => {
+                return at >= ended_at.plus(VERIFY_GRACE)
+                    && !self.awaits_first_result(incident, at);
+            }
             Some(Outcome::Unknown) => return true,
             Some(Outcome::Succeeded | Outcome::Failed | Outcome::Declined | Outcome::TimedOut)
             | None => {}
