@@ -290,12 +290,15 @@ fn one_command_lets_a_phone_in_and_no_one_else() -> Result<()> {
     shop.mesh.apply("[mesh]\nstorm_calm = '7m'")?;
     let port = tests::parts::free_port()?;
     let site = format!("https://127.0.0.1:{port}");
-    let mut invite =
-        shop.mesh[0].command(&["operator", "invite", "anna", "--phone", "--url", &site]);
-    let mut invite = invite.stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
-    let mut printed = BufReader::new(invite.stdout.take().context("its output")?).lines();
-    let link = printed.find_map(|line| line.ok().filter(|it| it.starts_with(&site)));
-    let link = link.context("a link")?;
+    let invite_phone = |shop: &Shop| {
+        let mut invite =
+            shop.mesh[0].command(&["operator", "invite", "anna", "--phone", "--url", &site]);
+        let mut invite = invite.stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
+        let mut printed = BufReader::new(invite.stdout.take().context("its output")?).lines();
+        let link = printed.find_map(|line| line.ok().filter(|it| it.starts_with(&site)));
+        anyhow::Ok((invite, link.context("a link")?))
+    };
+    let (mut invite, link) = invite_phone(&shop)?;
 
     // Not even root gets in without the key of a browser.
     let ask = |path: &str, more: &[&str]| {
@@ -342,7 +345,18 @@ fn one_command_lets_a_phone_in_and_no_one_else() -> Result<()> {
     })?;
     ensure!(tests::web::get(shop.port(0), "/v1/hosts", "")?.status == 200, "it needs no token");
 
+    // A new invitation replaces the key.
+    let (mut again, link) = invite_phone(&shop)?;
+    browser.open(&link)?;
+    browser.enter("main > form button", "")?;
+    browser.sees("You are signed in as anna")?;
+    ensure!(again.wait()?.success());
     browser.open(&page)?;
+    browser.sees("Live.")?;
+    shop.mesh.hosts[0].stop()?;
+    browser.sees("Disconnected")?;
+    shop.mesh.hosts[0].start()?;
+    shop.mesh.settled()?;
     browser.sees("Live.")?;
     shop.mesh[0].ok(&["operator", "remove", "anna"])?;
     browser.sees("Disconnected")?;

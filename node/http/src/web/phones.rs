@@ -71,7 +71,14 @@ async fn check(
     // Its handler checks the code of the invitation.
     if who != Some(Who::Anyone) && name != "POST /actions/sign-in" {
         let now = shared.backend.now().mono;
-        let Some(key) = challenges.proven_key(&caller, now) else {
+        let proven = challenges.proven_key(&caller, now);
+        // A browser that was invited again has a new key, but its cookie still proves the old one.
+        let Some(key) = proven.filter(|key| actions::name_of(&shared, *key).is_some()) else {
+            if proven.is_some() {
+                shared
+                    .backend
+                    .reject(&caller.sender().to_string(), &format!("{name}: not invited"));
+            }
             let answer = match guard::wants_page(headers) {
                 true => pages::locked().respond(headers),
                 false => actions::not_invited().into_response(),
@@ -80,10 +87,6 @@ async fn check(
                 .into_response();
         };
         browser = Some(key);
-        if actions::name_of(&shared, key).is_none() {
-            shared.backend.reject(&caller.sender().to_string(), &format!("{name}: not invited"));
-            return refuse(actions::not_invited());
-        }
         if let Err(failure) = shared.backend.need_whole_ledger().await {
             return refuse(ApiError::new(StatusCode::SERVICE_UNAVAILABLE, failure.message));
         }

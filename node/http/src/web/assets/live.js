@@ -1,5 +1,7 @@
 // Local times, copy buttons and live updates. The pages can be read without this script.
 
+import { proveKey } from './sign.js';
+
 const all = (selector, root = document) => [...root.querySelectorAll(selector)];
 const clock = { hour: '2-digit', minute: '2-digit', hourCycle: 'h23' };
 const formats = {
@@ -62,7 +64,7 @@ function connect() {
     if (!status.className) status.textContent = `Disconnected since ${formats.second.format(new Date())}. Reconnecting…`;
     status.className = 'lost';
     Object.assign(document.getElementById('state'), { textContent: 'Disconnected', className: 'state person' });
-    if (events.readyState === EventSource.CLOSED) setTimeout(connect, 3000);
+    if (events.readyState === EventSource.CLOSED) setTimeout(() => proveKey().then(connect, connect), 3000);
   };
 }
 

@@ -97,9 +97,12 @@ document.addEventListener('submit', async event => {
 // One tap signs in at all addresses.
 if (location.pathname.endsWith('/sign-in') && earlier.length) document.querySelector('form').requestSubmit();
 
+// A restart of the agent, or a new network, makes the proof invalid.
+export const proveKey = () => fetchWithProof('/v1/jobs');
+
 async function unlock(note) {
   try {
-    const response = await fetchWithProof('/v1/jobs');
+    const response = await proveKey();
     if (!response.ok) throw new Error((await response.json()).error);
     location.reload();
   } catch (error) {
