@@ -119,7 +119,7 @@ async fn result_of(daemon: &Arc<Daemon>, output: Output) -> Option<Input> {
             }
         }
         Output::Notify { notifier, mut message } => {
-            let urls = daemon.agent().ledger().settings().web_urls.clone();
+            let urls = daemon.agent().context().link_addresses();
             let choosing = async {
                 if urls.len() > 1 {
                     crate::notifications::web_addresses::first_up(urls).await

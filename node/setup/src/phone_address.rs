@@ -10,8 +10,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The default TCP port.
-pub const PORT: u16 = 4329;
+pub use protocol::document::PHONE_PORT as PORT;
 
 /// The fact with the fingerprint of the certificate.
 pub const FINGERPRINT: &str = "phone_certificate";

@@ -69,7 +69,7 @@ pub use host_power::{Argument, Fence, Given, Power, Ssh, Wake};
 pub use ladder::{Ladder, LadderLevel, Scope};
 pub use limits::{Bounds, GROUP_MIN, Limits};
 pub use maintenance::{Maintenance, Schedule, SilencePolicy};
-pub use mesh_settings::{CheckIn, CheckInMethod, MeshSettings};
+pub use mesh_settings::{CheckIn, CheckInMethod, MeshSettings, PHONE_PORT};
 pub use notification_policy::{Escalate, Policy, Quiet, Route};
 pub use notifier::{Channel, Notifier, Where};
 pub use probe::{AlertProbe, FactKind, HostLabel, Jobs, Quorum, Setting};

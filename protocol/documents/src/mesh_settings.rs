@@ -5,6 +5,9 @@ use protocol_types::word_enum;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
+/// The usual port of the address that serves only invited browsers.
+pub const PHONE_PORT: u16 = 4329;
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MeshSettings {
     pub voters_max: u32,

@@ -86,6 +86,7 @@ impl Agent {
         for notifier in documents.for_the_mesh(&context.labels()) {
             let lines = if documents.quotes(&notifier) { lines } else { "" };
             let content = Content {
+                lines: None,
                 number: 0,
                 news: NotificationKind::Recurring,
                 about: "lockout",

@@ -44,6 +44,7 @@ pub fn warn_of_crashes(agent: &mut Agent, now: Now, service: &str, summary: &str
     let host = &agent.context.info.name;
     let title = format!("{service} crashes again and again on {host}");
     let content = Content {
+        lines: None,
         number: 0,
         news: NotificationKind::Recurring,
         about: "recurring-crash",

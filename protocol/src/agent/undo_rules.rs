@@ -146,6 +146,7 @@ impl Agent {
         }
         let host = &context.info.name;
         let content = Content {
+            lines: None,
             number: 0,
             news: NotificationKind::Recurring,
             about: "late-cause",

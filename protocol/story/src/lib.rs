@@ -9,6 +9,7 @@
 //! - `next`: the question, or what a person can do.
 //! - `end`: how it has ended.
 //! - `remark`: rare facts that people must still learn.
+//! - `risk`: the same lines for an outage that has not begun yet.
 //! - `lines`: chooses the facts that fit a phone, and `brief` those for a list.
 //!
 //! Stories are stored and sent, so add variants only at the end.
@@ -22,6 +23,7 @@ mod lines;
 mod next;
 mod remark;
 mod remedy;
+mod risk;
 #[cfg(test)]
 mod tests;
 mod words;
@@ -38,6 +40,7 @@ pub use next::{Advice, Next, Question, SharedQuestion, StandingNote};
 use protocol_types::{id::IncidentId, numbered, shared_change::EditId};
 pub use remark::Remark;
 pub use remedy::{ManualStep, Remedy, UndoOffer};
+pub use risk::RiskStory;
 pub use words::short_name;
 
 numbered! {

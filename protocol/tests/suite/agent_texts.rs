@@ -231,3 +231,21 @@ fn equal_attempts_are_named_once() {
     let text = read(&driver, CHECK).remove(0);
     assert!(text.contains("Step \"clean\" failed (3 times)."), "{text}");
 }
+
+#[test]
+fn address_for_phones_is_only_linked_while_a_browser_is_invited() {
+    use crate::common::{calls::documents, key, name, operator};
+    for (has_browser, host) in [(false, "hearten.example"), (true, "10.0.0.1:4329")] {
+        let mesh = "[mesh]\nweb_url = ['https://10.0.0.1:4329', 'https://hearten.example']\n";
+        let mut driver = Driver::with(3, &documents("ops", &(notifier("ops", "") + mesh)));
+        let mut trust = driver.ledger.next_trust().expect("a mesh");
+        let browser = (name("anna"), key(77).verifying_key().to_bytes());
+        trust.browsers.extend(has_browser.then_some(browser));
+        let trust = trust.sign(&operator());
+        driver.write(protocol::record::Record::TrustChanged { trust }).expect("it is signed");
+        driver.fails(2);
+        driver.until("a message", |driver| !messages(driver).is_empty());
+        let text = messages(&driver).remove(0).text;
+        assert!(text.ends_with(&format!("\nhttps://{host}/incidents/INC-1")), "{text}");
+    }
+}

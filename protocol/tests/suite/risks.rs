@@ -77,11 +77,12 @@ fn hosts_share_one_message_that_no_restart_and_no_new_leader_repeats() {
     wait(driver, 1);
     let [said] = &about(driver, "risk")[..] else { panic!("{:#?}", driver.messages()) };
     let expected = format!(
-        "feed won't come back after a reboot on web-2, web-3: it is not enabled. To cure it, run `systemctl enable feed` \
-        on web-2. To dismiss it: `hearten ignore {} --host web-2`",
+        "feed won't come back after a reboot on web-2, web-3.\nCause: it is not enabled.\n\
+        Run `systemctl enable feed` on web-2. To dismiss it: `hearten ignore {} --host web-2`",
         risk("feed").id
     );
     assert_eq!((&said.text, said.facts["severity"].as_str()), (&expected, "info"));
+    assert_eq!(said.facts["story cause"], "Cause: it is not enabled.");
     report(driver, 2, &[]);
     (0..2).for_each(|_| wait(driver, 1));
     report(driver, 2, &[risk("feed")]);
@@ -114,6 +115,14 @@ fn many_risks_share_a_message_and_a_dismissed_one_is_left_out() {
         Vec::from_iter(about(driver, "risk").into_iter().map(|it| it.title)),
         ["3 risks found"]
     );
+    let text = about(driver, "risk").remove(0).text;
+    assert_eq!(text.matches("on web-2: it is not enabled.\n").count(), 3, "{text}");
+
+    report(driver, 3, &Vec::from_iter((0..16).map(|it| risk(&format!("feed-{it}")))));
+    driver.pass(60_000);
+    let text = about(driver, "risk").remove(1).text;
+    assert_eq!(text.matches("is not enabled").count(), 12, "{text}");
+    assert!(text.ends_with("`hearten doctor` has 4 more, and the cures."), "{text}");
 }
 
 fn outage(driver: &mut Driver, host: u64, needs_person: bool) {

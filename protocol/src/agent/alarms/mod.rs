@@ -109,6 +109,7 @@ impl Agent {
             None => (NotificationKind::Called, ""),
         };
         let content = Content {
+            lines: None,
             number: (*number)?,
             news,
             about,

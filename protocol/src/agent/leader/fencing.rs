@@ -81,6 +81,7 @@ impl Agent {
                     context.ledger.roster().name(incident.peer)
                 );
                 let content = Content {
+                    lines: None,
                     number: 0,
                     news: NotificationKind::Recurring,
                     about: "slow-fencing",

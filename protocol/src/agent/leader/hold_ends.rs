@@ -137,6 +137,7 @@ fn reminder(hold: &PackageHold, stage: HoldStage, at: Timestamp) -> Content {
         HoldStage::Failed => format!("{host} has failed again, or is still down"),
     };
     Content {
+        lines: None,
         number: 0,
         news: NotificationKind::Recurring,
         about: "package-hold",

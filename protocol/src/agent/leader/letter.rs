@@ -69,8 +69,16 @@ impl Agent {
             let Letter { title, text } = weekly_letter(context, at);
             let (news, explain) =
                 (NotificationKind::Recurring, "hearten stats --letter".to_owned());
-            let content =
-                Content { number: 0, news, about: "letter", problem, title, text, explain };
+            let content = Content {
+                lines: None,
+                number: 0,
+                news,
+                about: "letter",
+                problem,
+                title,
+                text,
+                explain,
+            };
             let people = recipients(context, &Labels::new(), false);
             self.notes.add_with(people, context, now, &content.problem, &content);
             timer.due = Some(now.mono + Duration::from_secs(1));

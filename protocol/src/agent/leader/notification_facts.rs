@@ -4,9 +4,10 @@ use crate::{
     agent::{Notification, context::AgentContext},
     document::{
         Notifier, Severity, Template,
-        template::{ALERT, Facts, JOB, LABEL, MESH_ID, PROBLEM, USUAL_TEXT, USUAL_TITLE},
+        template::{ALERT, Facts, JOB, LABEL, MESH_ID, PROBLEM, STORY, USUAL_TEXT, USUAL_TITLE},
     },
     ledger::incident::{Incident, Notice, NotificationKind, Subject},
+    story::Lines,
     types::{
         id::{IncidentId, Name},
         outcome::Outcome,
@@ -34,8 +35,16 @@ pub(in crate::agent) struct Content {
     pub(in crate::agent) problem: String,
     pub(in crate::agent) title: String,
     pub(in crate::agent) text: String,
+    /// The parts of the text, if it tells of one problem.
+    pub(in crate::agent) lines: Option<Lines>,
     /// The command that shows more.
     pub(in crate::agent) explain: String,
+}
+
+/// The lines of a story that are not empty, as facts.
+pub(super) fn parts_of(lines: &Lines) -> impl Iterator<Item = (String, String)> {
+    let parts = lines.parts().into_iter().filter(|(_, line)| !line.is_empty());
+    parts.map(|(name, line)| (format!("{STORY}{name}"), line.to_owned()))
 }
 
 impl AgentContext {
@@ -57,7 +66,7 @@ impl AgentContext {
         at: Timestamp,
     ) -> Option<Notification> {
         let mesh = self.ledger.mesh()?.name().clone();
-        let Content { number, news, about, problem, title, text, explain } = content;
+        let Content { number, news, about, problem, title, text, lines, explain } = content;
         let [title, text] = [title, text].map(|it| self.with_clock_times(&it, at));
         let (host, seconds) = (self.info.name.to_string(), at.millis() / 1_000);
         let (verdict, state) = if news.is_call() { ("fail", "CRITICAL") } else { ("pass", "OK") };
@@ -89,6 +98,7 @@ impl AgentContext {
         .into();
         let labels = self.labels().into_iter();
         facts.extend(labels.map(|(label, value)| (format!("{LABEL}{label}"), value)));
+        facts.extend(lines.iter().flat_map(parts_of));
         let (title, text) = fill_templates(notifier, &mut facts, title, text);
         Some(Notification {
             incident: NO_INCIDENT,

@@ -1,6 +1,6 @@
 //! Turns the notifications that share a message into one story, and renders that.
 
-use super::notification_facts::fill_templates;
+use super::notification_facts::{fill_templates, parts_of};
 use crate::{
     agent::{
         context::AgentContext,
@@ -8,7 +8,7 @@ use crate::{
         output::{Notification, OtherNotice},
     },
     document::{
-        Notifier,
+        Notifier, PHONE_PORT,
         template::{CAUSE, STORY},
     },
     ledger::incident::{Incident, Notice, NotificationKind},
@@ -33,10 +33,9 @@ impl Notification {
         let lines = story.lines();
         let link = self.facts.get("link").map(|it| format!("\n{it}")).unwrap_or_default();
         let text = lines.text() + &link;
-        let parts = lines.parts().map(|(name, line)| (format!("{STORY}{name}"), line.to_owned()));
-        self.facts.extend(parts.into_iter().chain([(CAUSE.to_owned(), story.whole_cause())]));
-        self.facts
-            .retain(|key, value| !value.is_empty() || !(key == CAUSE || key.starts_with(STORY)));
+        self.facts.retain(|key, _| key != CAUSE && !key.starts_with(STORY));
+        let cause = Some(story.whole_cause()).filter(|it| !it.is_empty());
+        self.facts.extend(parts_of(&lines).chain(cause.map(|it| (CAUSE.to_owned(), it))));
         (self.title, self.text) = fill_templates(notifier, &mut self.facts, lines.title, text);
     }
 
@@ -50,6 +49,15 @@ impl Notification {
 }
 
 impl AgentContext {
+    /// The addresses in `web_url` that a link can lead to. Those for phones are closed while no browser is invited.
+    pub fn link_addresses(&self) -> Vec<String> {
+        let has_browsers =
+            self.ledger.mesh().is_some_and(|it| !it.trust.newest().browsers.is_empty());
+        let for_phones = format!(":{PHONE_PORT}");
+        let all = self.ledger.settings().web_urls.iter();
+        all.filter(|url| has_browsers || !url.ends_with(&for_phones)).cloned().collect()
+    }
+
     /// The message for one notification, or for several about the same problem.
     pub(super) fn message(
         &self,
@@ -102,7 +110,7 @@ impl AgentContext {
             others: others.iter().map(other).collect(),
             job_addresses: incident.job_addresses().to_owned(),
         };
-        match self.ledger.settings().web_urls.first() {
+        match self.link_addresses().first() {
             Some(url) => message.link_to(url, notifier),
             None => message.retell(notifier, |_| ()),
         }

@@ -16,7 +16,7 @@ use crate::{
         incident::NotificationKind,
     },
     record::{Record, announcement::Announcement},
-    text::counted,
+    story::RiskStory,
     trigger::description::shortened,
     types::{
         id::{Labels, Name},
@@ -35,7 +35,6 @@ const COLLECTED_FOR: Duration = Duration::from_secs(20);
 const GONE_AFTER: Duration = Duration::from_secs(900);
 /// More risks at one time share a message.
 const MESSAGES_MAX: usize = 2;
-const LINES_MAX: usize = 5;
 const RISKS_PER_RECORD: usize = 1_000;
 
 /// The notifiers for a message that wakes no one. A pager only gets what is near.
@@ -131,37 +130,29 @@ pub(super) fn groups<'a, 'b>(sorted: &'a [&'b HostRisk]) -> Vec<&'a [&'b HostRis
 
 /// Each with the risks that it covers.
 fn messages<'a, 'b>(risks: &'a [&'b HostRisk]) -> Vec<(Content, &'a [&'b HostRisk])> {
-    let content = |first: &HostRisk, title: String, text: String| Content {
+    let content = |first: &HostRisk, (title, text), lines| Content {
         number: 0,
         news: NotificationKind::Recurring,
         about: "risk",
         problem: format!("{}/{}", first.host, first.risk.id),
         title,
         text,
+        lines,
         explain: "hearten doctor".to_owned(),
+    };
+    let story = |same: &[&'b HostRisk]| RiskStory {
+        headline: headline(same),
+        risk: &same[0].risk,
+        host: &same[0].host,
     };
     let groups = groups(risks);
     if groups.len() > MESSAGES_MAX {
-        let title = format!("{} found", counted(groups.len(), "risk"));
-        let lines = groups.iter().take(LINES_MAX).map(|it| format!("- {}\n", headline(it)));
-        let text = format!(
-            "{title}:\n{}`hearten doctor` lists all, with their causes and cures.",
-            String::from_iter(lines)
-        );
-        return vec![(content(risks[0], title, text), risks)];
+        let all = Vec::from_iter(groups.into_iter().map(story));
+        return vec![(content(risks[0], RiskStory::list(&all), None), risks)];
     }
     let single = |same: &'a [&'b HostRisk]| {
-        let (HostRisk { host, risk, .. }, title) = (same[0], headline(same));
-        let cure = match risk.command.as_str() {
-            "" => String::new(),
-            command => format!(" To cure it, run `{command}` on {host}."),
-        };
-        let text = format!(
-            "{title}: {}.{cure} To dismiss it: `hearten ignore {} --host {host}`",
-            risk.cause.trim_end_matches('.'),
-            risk.id
-        );
-        (content(same[0], title, text), same)
+        let lines = story(same).lines();
+        (content(same[0], (lines.title.clone(), lines.text()), Some(lines)), same)
     };
     groups.into_iter().map(single).collect()
 }

@@ -58,6 +58,7 @@ impl Agent {
         let title = format!("test from {host}");
         let text = format!("{host}: this is a test of notifier \"{name}\". Nothing is wrong.");
         let content = Content {
+            lines: None,
             number: u32::try_from(at.millis() / 1_000).unwrap_or(u32::MAX),
             news: NotificationKind::Called,
             about: "test",

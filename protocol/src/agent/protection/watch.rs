@@ -72,6 +72,7 @@ impl ProtectionWatch {
                     WeaknessKind::Secret(notifier) => format!("protection/secret/{notifier}"),
                 };
                 let content = Content {
+                    lines: None,
                     number: 0,
                     news: NotificationKind::Called,
                     about: "protection",

@@ -224,6 +224,7 @@ impl AgentContext {
             let text = format!("{title}. Repairs continue.{}", lasted.unwrap_or_default());
             let news = NotificationKind::Resolved;
             return Content {
+                lines: None,
                 number,
                 news,
                 about,
@@ -270,6 +271,7 @@ impl AgentContext {
         let title = format!("{names}: the mesh has no quorum");
         let text = format!("{lead}{title}. Nothing is repaired until {until}{local}.");
         Content {
+            lines: None,
             number,
             news: NotificationKind::Called,
             about,
