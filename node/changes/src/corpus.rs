@@ -46,6 +46,8 @@ impl Round {
     /// The kind of each mistake, with what shows it.
     fn mistakes(&self) -> Vec<(&'static str, String)> {
         let pattern = |text: &Option<String>| text.as_ref().map(|it| Regex::new(it).unwrap());
+        // Messages name a unit without its type.
+        let cause = self.cause.as_ref().map(|it| it.replace(r"\.service", r"(?:\.service)?"));
         let (findings, texts): (Vec<_>, Vec<_>) =
             self.causes.iter().map(CauseInputs::replay).unzip();
         let mut found = Vec::new();
@@ -54,7 +56,7 @@ impl Round {
         let shown = |text: &String| String::from_iter(text.chars().take(SHOWN_CHARACTERS));
         if let Some(text) = texts.iter().find(blames) {
             found.push(("wrong cause", text.clone()));
-        } else if let Some((cause, first)) = pattern(&self.cause).zip(texts.first())
+        } else if let Some((cause, first)) = pattern(&cause).zip(texts.first())
             && !texts.iter().any(|text| cause.is_match(&shown(text)))
         {
             found.push(("no cause", first.clone()));

@@ -254,11 +254,17 @@ mod replay {
                 true => Next::Person(Advice::Service(short_name(&name).to_owned())),
                 false => Next::Question(question.into()),
             };
-            let problem = Problem::Service { name, condition: Condition::Down };
+            let (problem, observed, next) = if self.check.starts_with("disks:") {
+                let problem = Problem::Statement { subject: name, predicate: text };
+                (problem, Vec::new(), Next::Person(Advice::FreeSpace))
+            } else {
+                let problem = Problem::Service { name, condition: Condition::Down };
+                (problem, vec![Cause::Symptom { subject, text }], next)
+            };
             let mut story = Story {
                 incident: IncidentId(12),
                 effect: Effect { problem, host: "web-1".to_owned(), ..Effect::default() },
-                observed: vec![Cause::Symptom { subject, text }],
+                observed,
                 next,
                 ..Story::default()
             };

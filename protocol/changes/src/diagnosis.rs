@@ -2,9 +2,7 @@
 
 use crate::version::State;
 use protocol_story::{Cause, HostFindings};
-use protocol_types::{
-    codec, feature::Feature, format::Format, numbered, numbered::Numbered, shared_change::EditId,
-};
+use protocol_types::{codec, format::Format, numbered, numbered::Numbered, shared_change::EditId};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
@@ -52,11 +50,11 @@ impl Diagnosis {
     /// As a host of this format can read it.
     #[must_use]
     pub fn limited_to(self, format: Format) -> Self {
-        let mut stored = StoredDiagnosis::from(self.clone());
-        if !format.has(Feature::Stories) {
+        let mut stored = StoredDiagnosis::from(self.clone()).limited_to(format);
+        if stored.findings.is_empty() && stored.cause.is_empty() && stored.hint.is_empty() {
             (stored.cause, stored.hint) = (self.findings.cause_text(), self.findings.hint_text());
         }
-        stored.limited_to(format).into()
+        stored.into()
     }
 }
 

@@ -86,6 +86,7 @@ pub fn is_error(line: &str) -> bool {
             "not exist",
             "in use",
             "too many",
+            "too open",
             "timed out",
             "[crit]",
             "[alert]",

@@ -119,9 +119,9 @@ impl AgentContext {
         // The notifier's own text may lack the question.
         let is_shown = story.lines().parts().iter().all(|(_, line)| message.text.contains(line));
         let change = question.change_to_approve().filter(|_| question.is_undo);
-        let is_safe = !question.is_undo
-            || (change.is_some()
-                && story.findings.remedy.as_ref().is_some_and(Remedy::is_undo_without_risk));
+        let has_safe_undo = change.is_some()
+            && story.findings.remedy.as_ref().is_some_and(Remedy::is_undo_without_risk);
+        let is_safe = question.reason.is_none() && (!question.is_undo || has_safe_undo);
         let may_approve =
             is_shown && is_safe && (message.others.is_empty() || question.is_shared());
         Some((asked_step(asked), may_approve.then(|| Choice::Approve(asked_step(asked), change))))

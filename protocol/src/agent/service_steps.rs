@@ -4,6 +4,7 @@ use super::{Agent, WorkOrder, leader::notification_facts::Content};
 use crate::{
     ledger::incident::{Fact, NotificationKind},
     record::pause::PauseSource,
+    story::{Lines, short_name},
     types::{
         refusal::Refusal,
         time::{Now, Timestamp},
@@ -42,15 +43,19 @@ pub fn may_heal(agent: &Agent) -> bool {
 /// For crashes that no incident has seen, because the manager was faster. `summary` follows the name of the service.
 pub fn warn_of_crashes(agent: &mut Agent, now: Now, service: &str, summary: &str) {
     let host = &agent.context.info.name;
-    let title = format!("{service} crashes again and again on {host}");
+    let lines = Lines::of(
+        format!("{} crashes again and again on {host}", short_name(service)),
+        &format!("it {summary}"),
+        "No further warning follows, so look for the cause.".to_owned(),
+    );
     let content = Content {
-        lines: None,
         number: 0,
         news: NotificationKind::Recurring,
         about: "recurring-crash",
         problem: format!("{host}/recurring-crash/{service}"),
-        text: format!("{title}: it {summary}. No further warning follows, so look for the cause."),
-        title,
+        text: lines.text(),
+        title: lines.title.clone(),
+        lines: Some(lines),
         explain: format!("hearten host show {host}"),
     };
     agent.notes.add(&agent.context, now, &content.problem, &content);

@@ -10,6 +10,7 @@ use crate::{
         repair_rules,
     },
     record::{Record, operator_command::Approval},
+    story::Lines,
     types::{
         id::{Labels, Name, PeerId},
         refusal::Refusal,
@@ -145,14 +146,15 @@ impl Agent {
             return;
         }
         let host = &context.info.name;
+        let lines = Lines::of(format!("{host}: a cause of {id} was found"), cause, String::new());
         let content = Content {
-            lines: None,
             number: 0,
             news: NotificationKind::Recurring,
             about: "late-cause",
             problem: format!("{host}/cause-of-{id}"),
-            title: format!("{host}: a cause of {id} was found"),
-            text: format!("{host}: a cause of {id} was found: {cause}."),
+            title: lines.title.clone(),
+            text: lines.text(),
+            lines: Some(lines),
             explain: format!("hearten incident explain {id}"),
         };
         self.notes.add_for(told, context, now, &content.problem, &content);

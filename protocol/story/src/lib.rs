@@ -36,7 +36,7 @@ pub use effect::{
 };
 pub use end::{Recovery, Stage};
 pub use lines::{Lines, whole_seconds};
-pub use next::{Advice, Next, Question, SharedQuestion, StandingNote};
+pub use next::{Advice, Next, Question, SharedQuestion, StandingApprovalNote};
 use protocol_types::{id::IncidentId, numbered, shared_change::EditId};
 pub use remark::Remark;
 pub use remedy::{ManualStep, Remedy, UndoOffer};

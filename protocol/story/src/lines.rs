@@ -2,7 +2,7 @@
 
 use crate::{
     Cause, Condition, Credit, Next, Problem, Recovery, Stage, Story,
-    words::{capitalized, length, sentences, shortened},
+    words::{as_beginning, capitalized, length, sentences, shortened},
 };
 use protocol_types::time::format_span;
 use std::time::Duration;
@@ -31,6 +31,13 @@ pub struct Lines {
 }
 
 impl Lines {
+    /// For a message without an incident. Each part is one sentence, and `next` is finished.
+    pub fn of(title: String, cause: &str, next: String) -> Self {
+        let (effect, cause) =
+            (sentences([title.clone()]), sentences([as_beginning(cause.to_owned())]));
+        Self { title, effect, cause, next, ..Self::default() }
+    }
+
     /// By their names in a webhook.
     pub fn parts(&self) -> [(&'static str, &str); 6] {
         [
@@ -148,7 +155,10 @@ impl Story {
         };
         let texts = |is_tight: bool| {
             let all = facts.iter().enumerate();
-            Vec::from_iter(all.map(|(place, it)| it.sentence(place == 0, is_tight)))
+            Vec::from_iter(all.map(|(place, it)| match it.sentence(place == 0, is_tight) {
+                text if place == 0 => as_beginning(text),
+                text => text,
+            }))
         };
         let room = room.saturating_sub(length(&place));
         let whole =

@@ -50,7 +50,7 @@ pub struct Question {
     pub shared: Option<SharedQuestion>,
     /// The incidents of the same message that need their own approvals.
     pub others: Vec<String>,
-    pub standing_approval: Option<StandingNote>,
+    pub standing_approval: Option<StandingApprovalNote>,
 }
 
 /// One approval undoes this change on these hosts.
@@ -61,7 +61,7 @@ pub struct SharedQuestion {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum StandingNote {
+pub enum StandingApprovalNote {
     /// The same repair has cured the last outage.
     WouldSpare,
     Suspended(String),
@@ -232,9 +232,9 @@ impl Question {
             (None, all) => Some(format!("The others need their own approvals: {}", listed(all))),
         };
         others.into_iter().chain(self.standing_approval.as_ref().map(|note| match note {
-            StandingNote::WouldSpare => "Add `--always` to approve it for good".to_owned(),
-            StandingNote::Suspended(why) => format!("Its standing approval {why}"),
-            StandingNote::RunsAfter(wait) => {
+            StandingApprovalNote::WouldSpare => "Add `--always` to approve it for good".to_owned(),
+            StandingApprovalNote::Suspended(why) => format!("Its standing approval {why}"),
+            StandingApprovalNote::RunsAfter(wait) => {
                 format!("Without an answer, it runs after {}", format_span(*wait))
             }
         }))

@@ -26,10 +26,7 @@ impl RiskStory<'_> {
         let dismiss = format!("To dismiss it: `hearten ignore {id} --host {host}`");
         let cure =
             if command.is_empty() { String::new() } else { format!("Run `{command}` on {host}. ") };
-        let mut lines = Lines::default();
-        (lines.title, lines.effect) = (headline.clone(), sentences([headline.clone()]));
-        (lines.cause, lines.next) = (sentences([format!("Cause: {cause}")]), cure + &dismiss);
-        lines
+        Lines::of(headline.clone(), cause, cure + &dismiss)
     }
 
     /// The title and the text of one message. It has as many as fit, each with its cause.

@@ -231,7 +231,7 @@ fn diagnosis_comes_before_the_result_and_the_command_names_the_change() {
     assert!(lines[0].starts_with("site has errors on web-2."), "{lines:?}");
     assert_eq!(
         lines[1..],
-        ["it is full; as it is.", &format!("Restore /a? `hearten approve {id} --change 3fa9c1`")]
+        ["It is full; as it is.", &format!("Restore /a? `hearten approve {id} --change 3fa9c1`")]
     );
 }
 
@@ -452,6 +452,7 @@ fn cause_that_is_found_after_the_message_is_sent_once() {
         let (now, incident) = (driver.clock(2), driver.ledger.open_incidents().next().cloned());
         driver.host(2).agent.tell_late_cause(now, &incident.expect("it fails"), "/ is full");
     }
-    let late = messages(&driver).into_iter().filter(|it| it.text.contains("was found: / is full."));
+    let late =
+        messages(&driver).into_iter().filter(|it| it.text.contains("was found.\n/ is full."));
     assert_eq!(late.count(), 1, "{}", driver.history());
 }

@@ -25,7 +25,7 @@ fn assignment(driver: &Driver) -> [Entry; 2] {
     let entry = |record| Entry { at: at(driver.now), by: id(1), term: driver.term, record };
     let opened = Record::Opened { peer: id(2), trigger: failing(driver.now) };
     let assigned = Record::Assigned {
-        incident: IncidentId(driver.index + 1),
+        incident: IncidentId(1),
         attempt: 1,
         step: 0,
         part: Part::Act,
@@ -105,7 +105,7 @@ fn follower_does_not_believe_a_voter_that_claims_to_be_the_only_one() {
     assert_eq!(driver.hosts[&2].agent.raft_status().voters.len(), 1);
     let forged = assignment(&driver);
     send_to_worker(&mut driver, &forged);
-    let incident = IncidentId(driver.index + 1);
+    let incident = IncidentId(1);
     let agrees = |n| Input::Confirmed { voter: id(n), incident, attempt: 1, answer: Ok(()) };
     driver.tell(2, agrees(1));
     assert!(driver.executed().is_empty());

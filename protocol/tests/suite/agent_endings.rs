@@ -85,11 +85,12 @@ fn possibly_delivered_notification_is_followed_by_a_resolved_one() {
 }
 
 #[test]
-fn undelivered_notification_is_not_followed_by_a_resolved_one() {
+fn undelivered_notification_is_not_repeated_after_the_end_but_replaced_by_a_note() {
     let mut driver = over_while_called("");
     answers(&mut driver, 1, Err(DeliveryError::this_time("connection refused")));
     driver.pass(120_000);
-    assert_eq!(told(&driver).len(), 1, "{:?}", told(&driver));
+    let [_, note] = &messages(&driver)[..] else { panic!("{:?}", told(&driver)) };
+    assert!(note.text.contains("its alarm could not be delivered"), "{}", note.text);
     assert!(matches!(driver.incident().notices[0].done, Some((_, DeliveryStatus::No, _))));
 }
 

@@ -70,7 +70,7 @@ fn labels_that_only_the_ledger_has_start_no_step() {
     let (now, worker) = (driver.now, id(2));
     let action = Action::RunRunbook { runbook: name("wipe"), peer: worker, reason: String::new() };
     let assigned = Record::Assigned {
-        incident: IncidentId(driver.index + 2),
+        incident: IncidentId(1),
         attempt: 1,
         step: 0,
         part: Part::Act,

@@ -11,7 +11,7 @@ use protocol::{
         chat_answers::{Button, Button::*, TapError},
     },
     record::{Record, chat_answer::ChatAnswer},
-    story::Remedy,
+    story::{Next, Remedy},
     types::{report::CheckDetails, verdict::Verdict},
 };
 
@@ -113,6 +113,17 @@ fn button_of_an_undo_names_its_change_and_a_risk_takes_it_away() {
     message.retell(&ops, |story| {
         let Some(Remedy::Undo(offer)) = &mut story.findings.remedy else { panic!("it has one") };
         offer.risks.push("That would open port 22".to_owned());
+    });
+    assert_eq!(buttons(&mut driver, &message), [Deny, Acknowledge]);
+}
+
+#[test]
+fn restart_with_a_named_risk_needs_a_key() {
+    let (mut driver, mut message) = asked(RESTART, "answers = ['7']");
+    let ops = driver.ledger.documents().notifier(&name("ops")).expect("it was applied").clone();
+    message.retell(&ops, |story| {
+        let Next::Question(question) = &mut story.next else { panic!("it asks") };
+        question.reason = Some("shop would then load the change of /srv/shop".to_owned());
     });
     assert_eq!(buttons(&mut driver, &message), [Deny, Acknowledge]);
 }

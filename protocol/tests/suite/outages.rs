@@ -317,6 +317,6 @@ fn outage_that_ends_while_the_notifier_is_down_gets_one_note() {
     let refused = messages(&driver).len();
     driver.pass(600_000);
     let [note] = &messages(&driver)[refused..] else { panic!("{}", driver.history()) };
-    assert!(note.text.starts_with("shop works again on web-2.\nas it is.\n"), "{}", note.text);
+    assert!(note.text.starts_with("shop works again on web-2 by itself.\n"), "{}", note.text);
     assert!(note.text.contains("its alarm could not be delivered"), "{}", note.text);
 }

@@ -77,12 +77,12 @@ fn hosts_share_one_message_that_no_restart_and_no_new_leader_repeats() {
     wait(driver, 1);
     let [said] = &about(driver, "risk")[..] else { panic!("{:#?}", driver.messages()) };
     let expected = format!(
-        "feed won't come back after a reboot on web-2, web-3.\nCause: it is not enabled.\n\
+        "feed won't come back after a reboot on web-2, web-3.\nIt is not enabled.\n\
         Run `systemctl enable feed` on web-2. To dismiss it: `hearten ignore {} --host web-2`",
         risk("feed").id
     );
     assert_eq!((&said.text, said.facts["severity"].as_str()), (&expected, "info"));
-    assert_eq!(said.facts["story cause"], "Cause: it is not enabled.");
+    assert_eq!(said.facts["story cause"], "It is not enabled.");
     report(driver, 2, &[]);
     (0..2).for_each(|_| wait(driver, 1));
     report(driver, 2, &[risk("feed")]);
@@ -118,7 +118,9 @@ fn many_risks_share_a_message_and_a_dismissed_one_is_left_out() {
     let text = about(driver, "risk").remove(0).text;
     assert_eq!(text.matches("on web-2: it is not enabled.\n").count(), 3, "{text}");
 
-    report(driver, 3, &Vec::from_iter((0..16).map(|it| risk(&format!("feed-{it}")))));
+    for host in [1, 3] {
+        report(driver, host, &Vec::from_iter((0..8).map(|it| risk(&format!("feed{host}{it}")))));
+    }
     driver.pass(60_000);
     let text = about(driver, "risk").remove(1).text;
     assert_eq!(text.matches("is not enabled").count(), 12, "{text}");

@@ -30,6 +30,7 @@ mod peer_probes;
 mod proposals;
 pub(crate) mod raft;
 mod random_faults;
+mod sent_buttons;
 mod services;
 pub(crate) mod state;
 mod steps;
@@ -128,7 +129,7 @@ impl<'s> World<'s> {
             planned_interrupts: Vec::new(),
             last_worker: None,
             nonce: 1,
-            taps: taps::Taps::default(),
+            taps: sent_buttons::Taps::default(),
             invariants: if scenario.model.is_fast { Vec::new() } else { invariants::all() },
             violation: None,
         };

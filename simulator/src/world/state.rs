@@ -97,7 +97,7 @@ pub(crate) struct World<'s> {
     pub(super) planned_interrupts: Vec<TriggeredFault>,
     pub(super) last_worker: Option<PeerId>,
     pub(super) nonce: u64,
-    pub(super) taps: super::taps::Taps,
+    pub(super) taps: super::sent_buttons::Taps,
     pub(super) invariants: Vec<Box<dyn Invariant>>,
     /// The first violation of an invariant.
     pub(crate) violation: Option<Broken>,

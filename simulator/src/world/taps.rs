@@ -1,6 +1,6 @@
 //! People who tap the buttons of messages, and attackers who imitate them.
 
-use super::state::World;
+use super::{sent_buttons::SentButton, state::World};
 use protocol::{
     agent::{Notification, chat_answers::Button},
     record::{
@@ -14,26 +14,6 @@ use protocol::{
 const TRUSTED: Option<u64> = Some(1);
 const STRANGER: Option<u64> = Some(2);
 const TOKEN: &[u8] = b"the token of the bot";
-
-#[derive(Debug, Default)]
-pub(crate) struct Taps {
-    /// Each button that was sent, oldest first.
-    sent: Vec<SentButton>,
-    /// The taps of the trusted user on the latest message. No others may have an effect.
-    pub(super) genuine: Vec<ChatAnswer>,
-}
-
-#[derive(Debug, Clone)]
-struct SentButton {
-    host: PeerId,
-    notifier: Name,
-    button: Button,
-    code: String,
-    /// The same button, made without the token.
-    forged: String,
-    /// Its meaning when it was sent.
-    answer: ChatAnswer,
-}
 
 impl World<'_> {
     pub(super) fn add_buttons(&mut self, leader: PeerId, message: &Notification) {

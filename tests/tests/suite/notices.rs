@@ -128,7 +128,7 @@ fn undelivered_notification_is_shown_in_status_and_incidents() -> Result<()> {
         let output = host.ok(&["incident", "explain", id])?;
         assert!(output.contains(words), "{output}");
         assert!(!output.contains("a person was notified"), "{output}");
-        let status = host.ok(&["status"])?;
+        let status = Vec::from_iter(host.ok(&["status"])?.split_whitespace()).join(" ");
         assert!(status.contains(&format!("{id}: {words}")), "{status}");
     }
     Ok(())

@@ -442,6 +442,7 @@ impl ScheduledCheck {
                 self.details.is_blocked,
                 self.details.is_searching,
                 self.details.fails_visitors,
+                self.details.has_only_side_errors,
                 self.details.is_given_up,
                 self.details.is_broken_by_change,
             ),

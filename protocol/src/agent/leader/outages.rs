@@ -6,7 +6,7 @@
 use crate::{
     agent::context::AgentContext,
     document::{
-        Step,
+        Severity, Step,
         repair::{heals_unasked, is_for_backend},
     },
     ledger::{
@@ -35,6 +35,8 @@ const HEALED_WITHIN: Duration = Duration::from_secs(200);
 const FROZEN_WITHIN: Duration = Duration::from_secs(20);
 /// The client of a backend that hangs often fails first. The checks of that backend follow within this time.
 const CAUSE_REPORTED_WITHIN: Duration = Duration::from_secs(60);
+/// A quiet message can wait so long for a site that would make it a loud one.
+const GROWS_WITHIN: Duration = Duration::from_secs(10);
 /// The rest of an outage has this time to recover after one of its incidents is resolved.
 const FOLLOWS_WITHIN: Duration = Duration::from_secs(60);
 
@@ -177,6 +179,8 @@ impl AgentContext {
                 !incident.has_notified()
                     && !incident.state.is_over()
                     && (may_improve
+                        || (incident.severity == Severity::Info
+                            && at.since(incident.opened_at) < GROWS_WITHIN)
                         || self.awaits_cause(incident, at)
                         || self.speakers_on(peer, at).iter().any(covers))
             }

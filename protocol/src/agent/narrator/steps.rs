@@ -15,8 +15,8 @@ use crate::{
     },
     record::Trigger,
     story::{
-        Advice, HostCondition, Next, Problem, Question, SharedQuestion, StandingNote, StepName,
-        Tried, TriedResult,
+        Advice, HostCondition, Next, Problem, Question, SharedQuestion, StandingApprovalNote,
+        StepName, Tried, TriedResult,
     },
     types::{
         healing::{Cure, RepairKind},
@@ -235,7 +235,7 @@ impl Narrator<'_> {
             change: String::new(),
             shared,
             others: Vec::new(),
-            standing_approval: self.standing_note(),
+            standing_approval: self.standing_approval_note(),
         }
     }
 
@@ -259,16 +259,16 @@ impl Narrator<'_> {
     }
 
     /// Why a standing approval has not spared the question, or that one could.
-    fn standing_note(self) -> Option<StandingNote> {
+    fn standing_approval_note(self) -> Option<StandingApprovalNote> {
         let (ledger, peer) = (&self.context.ledger, self.incident.peer);
         let claim = repair_claim(self.context, self.incident)?;
         if let Some(approval) =
             standing_approvals_of(ledger, peer).iter().find(|it| it.covers(&claim))
         {
             let suspension = usage_of(ledger, peer, approval, self.at).1;
-            let suspension =
-                suspension.map(|it| StandingNote::Suspended(self.on_clock(&it.to_string())));
-            return suspension.or(approval.if_unanswered.map(StandingNote::RunsAfter));
+            let suspension = suspension
+                .map(|it| StandingApprovalNote::Suspended(self.on_clock(&it.to_string())));
+            return suspension.or(approval.if_unanswered.map(StandingApprovalNote::RunsAfter));
         }
         let has_cured = match self.details().earlier?.cure? {
             Cure::Undo => claim.repair == RepairKind::Undo,
@@ -276,6 +276,6 @@ impl Narrator<'_> {
                 claim.repair == RepairKind::Restart && service == claim.service
             }
         };
-        has_cured.then_some(StandingNote::WouldSpare)
+        has_cured.then_some(StandingApprovalNote::WouldSpare)
     }
 }

@@ -131,7 +131,12 @@ mod tests {
                         .iter()
                         .any(|it| quote.as_ref().is_some_and(|quote| quote.contains(it)))
                     {
-                        wrong.push(format!("{name}, {fault}, {}: {quote:?}", usual.is_empty()));
+                        // Their good starts log errors too, which only a comparison reveals.
+                        let needs_good_run =
+                            ["apache2", "prometheus-node-exporter"].contains(&&**name);
+                        if !(usual.is_empty() && needs_good_run) {
+                            wrong.push(format!("{name}, {fault}, {}: {quote:?}", usual.is_empty()));
+                        }
                     }
                 }
             }

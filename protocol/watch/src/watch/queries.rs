@@ -42,10 +42,10 @@ pub enum Follows {
     IfItHasProcesses,
 }
 
-/// For the samplers.
 /// A crash loop must not push the changes out of a timeline.
 const CRASHES_MAX: usize = 6;
 
+/// For the samplers.
 impl Watch {
     pub fn is_empty(&self) -> bool {
         self.services.is_empty() && self.told.is_empty()
