@@ -43,7 +43,8 @@ pub(crate) fn capitalized(text: &str) -> String {
 
 /// For a text that may begin with a name or a quote.
 pub(crate) fn as_beginning(text: String) -> String {
-    let is_own = ["the ", "it ", "its ", "no "].iter().any(|word| text.starts_with(word));
+    let is_own =
+        ["the ", "it ", "its ", "no ", "answered "].iter().any(|word| text.starts_with(word));
     if is_own { capitalized(&text) } else { text }
 }
 

@@ -165,8 +165,9 @@ fn end_of_the_tries_is_told_if_no_question_is_open() {
     driver.pass(7 * 3_600_000);
     let mut told = calls(&driver);
     told.retain(|it| it.news == protocol::ledger::incident::NotificationKind::Called);
-    let [_, last] = &told[..] else { panic!("{told:?}") };
-    assert!(last.text.contains("No step is left"), "{}", last.text);
+    let [first, last] = &told[..] else { panic!("{told:?}") };
+    assert_eq!([first, last].map(|it| it.text.contains("is tried again")), [true, false]);
+    assert!(last.text.contains("A start failed (31 times)"), "{}", last.text);
 }
 
 #[test]

@@ -75,7 +75,7 @@ fn notification_is_given_up_after_a_day_despite_leader_changes() {
     assert_eq!(called(&driver, "boss"), 1, "whoever it does not reach is not told by it");
     let message = messages(&driver).into_iter().find(|one| one.notifier.as_str() == "boss");
     let text = message.expect("a message").text;
-    let wanted = format!("notifier \"ops\" does not work: it could not report {}", first.id);
+    let wanted = format!("notifier \"ops\" does not work.\nIt could not report {}", first.id);
     assert!(text.contains(&wanted) && text.contains("503: busy"), "{text}");
     pass_quickly(&mut driver, 120);
     assert_eq!(called(&driver, "ops"), before, "it is not tried any more");

@@ -7,15 +7,14 @@ use protocol::{
     codec,
     ledger::Ledger,
     record::{Entry, Position, Record},
-    types::id::IncidentId,
 };
 use tests::{Impostor, Mesh, impostor::now, stranger::stolen, until};
 
-/// Applies a record that is not in the real log. Returns its index.
-fn forge(ledger: &mut Ledger, impostor: &Impostor, record: Record) -> Result<u64> {
+/// Applies a record that is not in the real log.
+fn forge(ledger: &mut Ledger, impostor: &Impostor, record: Record) -> Result<()> {
     let position = Position { index: ledger.position().index + 100, ..ledger.position() };
     ledger.apply(position, &Entry { at: now()?, by: impostor.me, term: position.term, record })?;
-    Ok(position.index)
+    Ok(())
 }
 
 /// Encodes a ledger in which this host has the address and the key of the attacker.
@@ -50,7 +49,8 @@ fn one_voter_cannot_start_a_step_even_if_it_poses_as_another_voter() -> Result<(
     until("the victim follows it", || (impostor.followed() > 0).then_some(()))?;
 
     let worker = stolen(&mesh[victim].data)?.key.peer();
-    let incident = IncidentId(forge(&mut ledger, &impostor, opened(worker, "disk")?)?);
+    let incident = ledger.next_incident();
+    forge(&mut ledger, &impostor, opened(worker, "disk")?)?;
     forge(&mut ledger, &impostor, assigned(incident, worker)?)?;
     impostor.send_snapshot(with_stolen_seat(&ledger, &mesh, 1, attacker)?);
 

@@ -204,7 +204,7 @@ fn gotel_readme_commands_work_and_a_missed_job_notifies_a_person() -> Result<()>
     until("a person is told that it is over", || {
         hook.taken()
             .iter()
-            .any(|reported| reported["text"].as_str().is_some_and(|t| t.contains("checked in at")))
+            .any(|reported| reported["text"].as_str().is_some_and(|t| t.contains("works again")))
             .then_some(())
     })?;
     Ok(())

@@ -11,11 +11,11 @@ use std::{
 };
 use tests::{Mesh, http_mock::HttpMock, parts::isolated, until};
 
-/// Returns the file whose absence is the outage. An approved step creates it.
+/// Returns the file that the approved step creates. The incident stays open, so the leader keeps fetching taps.
 fn ask_for_a_step(mesh: &Mesh) -> Result<PathBuf> {
     let file = mesh.folder().join("cured");
     mesh.apply(&format!(
-        "check = [{{ name = 'shop', command = ['test', '-e', {file:?}], exit_codes = 'plain', every = '1s', where = {{ host = 'h1' }} }}]
+        "check = [{{ name = 'shop', command = ['false'], exit_codes = 'plain', every = '1s', where = {{ host = 'h1' }} }}]
         runbook = [{{ name = 'shop', on = {{ check = 'shop' }}, step = [{{ name = 'cure', run = ['touch', {file:?}], approve = true }}] }}]"
     ))?;
     Ok(file)
@@ -120,7 +120,7 @@ fn button_of_ntfy_approves_a_step_but_only_behind_a_login() -> Result<()> {
     }
     until("the step", || cured.exists().then_some(()))?;
     let audit = until("its entry", || {
-        host.ok(&["audit", "list", "--json"]).ok().filter(|it| it.contains("approved by"))
+        host.ok(&["audit", "--json"]).ok().filter(|it| it.contains("approved by"))
     })?;
     ensure!(audit.matches("approved by a reader of the topic ops").count() == 1, "{audit}");
     host.ok(&["audit", "verify"]).map(drop)

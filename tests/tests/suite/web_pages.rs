@@ -29,7 +29,7 @@ fn pages_are_accessible_and_follow_the_mesh() -> Result<()> {
     shop.open()?;
     browser.sees("3 of 3 hosts healthy")?;
     let repaired = shop.fail("web-1", "web", "Connection refused", "resolved")?;
-    browser.sees("Repaired by “restart nginx”")?;
+    browser.sees("Ended by step \"restart nginx\"")?;
     visit(&format!("/incidents/{repaired}"), "restart nginx helped", "incident-repaired")?;
     shop.fail("web-1", "web", ATTACK, "resolved")?;
     let waiting = shop.fail("db-1", "replica", ATTACK, "waiting")?;
@@ -150,7 +150,7 @@ fn browser_signs_actions_even_while_the_leader_dies() -> Result<()> {
     browser.inspect("second-signature")?;
     // This fails if the signature of the browser was enough.
     shop.mesh[place].ok(&["approve", &id, "--key", &key])?;
-    browser.sees("Repaired by “rebuild from primary”")?;
+    browser.sees("Ended by step \"rebuild from primary\"")?;
 
     let act = |id: &str, result: &str| {
         browser.enter(&format!("#{id} summary"), "")?;
@@ -230,7 +230,7 @@ run  = "printf '%s of 95 done\\n' 30; until test -e {0}/go-on; do sleep 0.1; don
     browser.sees("30 of 95 done")?;
     browser.inspect("incident-running")?;
     fs::write(folder.join("go-on"), "")?;
-    browser.sees("Repaired by “drain the queue”")?;
+    browser.sees("Ended by step \"drain the queue\"")?;
 
     // Reading the page is not enough for the evidence.
     ensure!(!tests::web::get(shop.port(0), &page, "")?.body.contains("oldest job: 4711"));

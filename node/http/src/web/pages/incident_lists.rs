@@ -2,7 +2,7 @@
 
 use super::{
     view::{ROWS_MAX, View},
-    widgets::{Mark, date, duration, phrase},
+    widgets::{Mark, date, duration, phrase, sentence},
 };
 use maud::{Markup, html};
 use node_api::views::IncidentRow;
@@ -45,8 +45,7 @@ pub(super) fn progress(view: &View<'_>, incident: &Incident) -> Markup {
         lines.find_map(|it| if let Fact::Denied(_, by, _) = &it.fact { Some(by) } else { None });
     html! {
         @match mark_of(incident) {
-            Mark::Good if incident.was_repaired() => { "Repaired by “" (last) "”" }
-            Mark::Good => "Resolved",
+            Mark::Good => (sentence(&problem(view, incident).cure.unwrap_or_default())),
             Mark::Off => "Closed by an operator",
             Mark::Acknowledged => { "Acknowledged by " (row.acknowledged_by.unwrap_or_default()) }
             Mark::NeedsAction if incident.open_request().is_some() => { "Approve “" (next) "”?" }
