@@ -12,6 +12,8 @@ const MESSAGE_CHARACTERS: usize = 320;
 
 /// However long the other lines are, each fact of the cause gets so much.
 const FACT_CHARACTERS_MIN: usize = 80;
+/// A path and a changed line need more.
+const CHANGE_CHARACTERS_MIN: usize = 130;
 
 /// Any line can be empty, except the title and the effect.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -135,7 +137,16 @@ impl Story {
                     && all().any(|it| matches!(it, Cause::OnHost { .. })))
         };
         let mut facts = Vec::from_iter(all().filter(|it| it.rank().is_some() && !adds_nothing(it)));
-        facts.sort_by_key(|it| it.rank());
+        // "Has errors" says too little about a unit. A site logs more than its status says.
+        let is_vague = matches!(
+            &self.effect.problem,
+            Problem::Service { name, condition: Condition::HasErrors } if !name.contains("://")
+        );
+        facts.sort_by_key(|it| {
+            let leads = is_vague && matches!(it, Cause::Symptom { subject: Some(_), .. });
+            if leads { Some(1) } else { it.rank() }
+        });
+        facts.dedup_by_key(|it| it.to_string());
         facts.truncate(2);
         facts
     }
@@ -173,7 +184,14 @@ impl Story {
             let others = texts.len().saturating_sub(1);
             let shortest = texts.iter().map(|it| length(it)).min().unwrap_or_default();
             let share = room - others * shortest.min(room / 2);
-            line(texts.iter().map(|it| shortened(it, share.max(FACT_CHARACTERS_MIN))).collect())
+            let shorten = |(text, fact): (&String, &&Cause)| {
+                let is_change = matches!(fact, Cause::Change(_));
+                shortened(
+                    text,
+                    share.max(if is_change { CHANGE_CHARACTERS_MIN } else { FACT_CHARACTERS_MIN }),
+                )
+            };
+            line(texts.iter().zip(facts).map(shorten).collect())
         });
         if text.is_empty() { text } else { place + &text }
     }

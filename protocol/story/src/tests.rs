@@ -71,6 +71,21 @@ fn alarm_has_the_effect_the_two_best_facts_and_one_question() {
 }
 
 #[test]
+fn alarm_about_errors_of_a_unit_says_which_ones() {
+    let down = Cause::Down { service: "api.service".to_owned(), line: None };
+    let mut story = asked(vec![edit(), down], restore());
+    let name = "haproxy.service".to_owned();
+    story.effect.problem = Problem::Service { name: name.clone(), condition: Condition::HasErrors };
+    story.observed =
+        vec![Cause::Symptom { subject: Some(name), text: "has no server left".into() }];
+    assert!(
+        story.lines().cause.ends_with("81; haproxy has no server left."),
+        "{:?}",
+        story.lines()
+    );
+}
+
+#[test]
 fn long_error_keeps_its_beginning_and_its_reason_within_the_budget() {
     let error = format!("Error: loading {}bind: address already in use", "the config: ".repeat(40));
     let text = asked(vec![edit(), logged(&error)], restore()).lines().text();

@@ -141,7 +141,7 @@ fn browser_signs_actions_even_while_the_leader_dies() -> Result<()> {
     let victim = if leader == place { 0 } else { leader };
     shop.mesh.hosts[victim].kill()?;
     browser.enter(".approve button", "")?;
-    browser.sees("Approve “rebuild from primary”?")?;
+    browser.sees("Run step \"rebuild from primary\"?")?;
     shop.mesh.hosts[victim].start()?;
     browser.enter(".stale button", "")?;
     browser.sees("this request is no longer open")?;

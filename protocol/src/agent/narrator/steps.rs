@@ -27,6 +27,7 @@ use crate::{
         verdict::Verdict,
     },
 };
+use std::collections::BTreeSet;
 
 const TRIED_MAX: usize = 3;
 
@@ -222,7 +223,9 @@ impl Narrator<'_> {
             context.ledger.undo_up_to(incident.id, self.at).filter(|it| !it.earlier.is_empty());
         let shared = shared.map(|all| SharedQuestion {
             edit: all.edit,
-            hosts: all.incidents().map(|it| context.ledger.roster().name(it.peer)).collect(),
+            hosts: Vec::from_iter(BTreeSet::from_iter(
+                all.incidents().map(|it| context.ledger.roster().name(it.peer)),
+            )),
         });
         Question {
             request: incident.open_request().map(|it| (it.step, it.until)),

@@ -77,7 +77,7 @@ def deploy_by_link(scene, host):
     as_deployer(host, """mkdir releases/42; echo import leftpad >releases/42/app.py; ln -s releases/42 next
         perl -e 'rename "next", "current"; sleep 1'""")
     host.run("systemctl restart store")
-    message = goes_back(scene, host, "deploy .* before, by the user deploy: release 41 → 42", "/srv/store/current")
+    message = goes_back(scene, host, "Deploy .* before, by the user deploy: release 41 → 42", "/srv/store/current")
     title = "deploy, by the user deploy: release 41 → 42"
     events = json.loads(host.run("hearten changes --json"))["events"]
     if not any(title in one["title"] for one in events) or not happens(lambda: title in (host.page(f"/hosts/{host.name}") or "")):

@@ -19,7 +19,8 @@ def reports_only(scene, expected):
     """Exactly the checks with these summaries must fail, and reach a person. One message can name several."""
     def failing():
         shown = json.loads(scene.fleet.admin.run(f"hearten host show {scene.fleet.admin.name} --json"))
-        return {re.escape(one["name"].split(":", 1)[-1].removeprefix("container:")): one["summary"] for one in shown["checks"] if one["verdict"] == "fail"}
+        return {re.escape(one["name"].split(":", 1)[-1].removeprefix("container:").removesuffix(".service")): one["summary"]
+                for one in shown["checks"] if one["verdict"] == "fail"}
 
     def reported():
         found = failing()

@@ -18,7 +18,7 @@ def commit_after_the_question(scene, host):
     protect(scene, host)
     as_deployer(host, f"(cd /tmp/origin; sed -i '1i import leftpad' app.py; {COMMIT} Pad); git pull -q /tmp/origin main")
     host.run("systemctl restart store")
-    approval = re.search(UNDO, names(scene, "deploy.*: commit"))[1]
+    approval = re.search(UNDO, names(scene, "[Dd]eploy.*: commit"))[1]
     as_deployer(host, f"echo new >new.md; {COMMIT} Page")
     count = len(scene.messages())
     if "nothing was approved" not in host.attempt(approval).stdout:

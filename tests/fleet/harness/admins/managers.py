@@ -96,7 +96,7 @@ def every_ending(scene, host):
         return set(host.run("cd /run; grep -c '' *.runs | sed -n '/:1$/!s/.runs:.*//p'").split())
 
     def reported():
-        return {name for name in rows if scene.problems(rf"(?<![\w-]){name}\.service")}
+        return {name for name in rows if scene.problems(rf"(?<![\w-]){name}(?![\w-])")}
 
     happens(lambda: started() >= FAILURES.keys() and reported() >= REPORTS.keys(), 2 * LONG)
     time.sleep(AFTERMATH)

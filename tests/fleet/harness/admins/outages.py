@@ -102,7 +102,7 @@ def health_address(scene, host):
     host.run("hearten watch store http://127.0.0.1:8000/health")
     wait_until(host, "hearten host show web-1 | grep 'store-health:store.service *pass'")
     host.run("touch /run/broken")
-    scene.reports(app, "500", "ran, but the problem remained", seconds=240)
+    scene.reports(app, "500", "did not help", seconds=240)
 
 
 @situation(hosts=["web-1", "web-2"], seconds=120)

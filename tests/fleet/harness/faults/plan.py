@@ -93,7 +93,8 @@ END = r"(?:[^\w.-]|\.(?:\s|$)|$)"
 
 
 def word(text):
-    return rf"(?:^|[^\w-]){escaped(text)}(?:[^\w-]|$)"
+    """Messages name a unit without its type."""
+    return rf"(?:^|[^\w-]){escaped(text.removesuffix('.service'))}(?:[^\w-]|$)"
 
 
 def path_names(path):
