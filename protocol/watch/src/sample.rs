@@ -109,6 +109,8 @@ pub struct DownBackend {
     pub name: String,
     pub sessions: u64,
     pub has_frontend: bool,
+    /// The addresses of its failed servers, if the proxy shows them.
+    pub servers: Vec<SocketAddr>,
 }
 
 /// The latest start, and the latest start or reload, among the services that people would miss.

@@ -91,16 +91,19 @@ fn locate(root: Option<&Path>, path: &Path) -> io::Result<(File, PathBuf)> {
 pub(super) fn down_in(table: &str) -> Vec<DownBackend> {
     let rows = Vec::from_iter(table.lines().filter_map(|line| {
         let mut cells = line.split(',');
-        Some((cells.next()?, cells.next()?, cells.nth(5)?.parse::<u64>().ok()?, cells.nth(9)?))
+        let (group, name, sessions) = (cells.next()?, cells.next()?, cells.nth(5)?);
+        let (status, address) = (cells.nth(9)?, cells.nth(55).and_then(|it| it.parse().ok()));
+        Some((group, name, sessions.parse::<u64>().ok()?, address, status))
     }));
     let down = rows.chunk_by(|one, other| one.0 == other.0).filter_map(|group| {
-        let [servers @ .., (name, "BACKEND", sessions, "DOWN")] = group else { return None };
+        let [servers @ .., (name, "BACKEND", sessions, _, "DOWN")] = group else { return None };
         // Otherwise, an operator has put them all into maintenance.
-        let has_failed = servers.iter().any(|(.., status)| status.starts_with("DOWN"));
-        has_failed.then(|| DownBackend {
+        let failed = Vec::from_iter(servers.iter().filter(|(.., it)| it.starts_with("DOWN")));
+        (!failed.is_empty()).then(|| DownBackend {
             name: (*name).to_owned(),
             sessions: *sessions,
             has_frontend: servers[0].1 == "FRONTEND",
+            servers: failed.iter().filter_map(|(.., address, _)| *address).collect(),
         })
     });
     down.collect()
@@ -136,5 +139,16 @@ mod tests {
         assert_eq!([down(&listen), down(&listen[1..])], [Some((4, true)), Some((4, false))]);
         assert_eq!(down(&[("a", "MAINT"), ("BACKEND", "DOWN")]), None);
         assert_eq!(down(&[("a", "DOWN"), ("b", "UP"), ("BACKEND", "UP")]), None);
+    }
+
+    #[test]
+    fn backend_has_the_addresses_of_its_failed_servers() {
+        let row = |(server, status, address)| {
+            format!("db,{server},0,0,0,0,,4,0,0,,0,,0,0,0,0,{status}{}{address},\n", ",".repeat(56))
+        };
+        let rows =
+            [("a", "DOWN", "10.0.0.7:80"), ("b", "MAINT", "10.0.0.8:80"), ("BACKEND", "DOWN", "")];
+        let found = down_in(&String::from_iter(rows.map(row))).remove(0);
+        assert_eq!(found.servers, ["10.0.0.7:80".parse().unwrap()]);
     }
 }

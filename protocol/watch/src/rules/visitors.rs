@@ -15,6 +15,7 @@ use protocol_changes::earlier;
 use std::time::Duration;
 
 const SERVED_MIN: u32 = 3;
+const SERVERS_NAMED_MAX: usize = 3;
 const HALVED_AT: u32 = 1_000;
 /// The workers from before a load can serve for this long.
 const FOLLOWS_LOAD_WITHIN: Duration = Duration::from_secs(60);
@@ -194,12 +195,11 @@ pub(crate) fn follow_backends(
             || before.get(&backend.name).is_some_and(|it| *it < backend.sessions)
             || deviations.get(&signal).is_some()
         {
-            let one = deviations.see(
-                signal,
-                Effect::Errors,
-                format!("has no server left in its backend {}", backend.name),
-                around.now,
-            );
+            let servers = backend.servers.iter().take(SERVERS_NAMED_MAX).map(|it| format!(" {it}"));
+            let colon = if backend.servers.is_empty() { "" } else { ":" };
+            let (name, servers) = (&backend.name, Vec::from_iter(servers).join(","));
+            let text = format!("has no server left in its backend {name}{colon}{servers}");
+            let one = deviations.see(signal, Effect::Errors, text, around.now);
             let due = one.first + SiteAnswer::None.tolerated_for(around.has_start_since(one.first));
             one.confirm_if(around.now.mono >= due && !one.is_weak && !around.has_failing_site);
         }

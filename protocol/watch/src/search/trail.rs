@@ -25,7 +25,11 @@ impl<'a> Search<'a> {
         let (own, quote) =
             (self.services.get(&user.name), user.quote.as_deref().unwrap_or_default());
         let is_foreign = |port: &u16| own.is_none_or(|own| !own.ports.contains(port));
-        let ports: BTreeSet<u16> = ports_in(quote).into_iter().filter(is_foreign).collect();
+        // The result of a check is about this failure. A log can have others.
+        let is_checked = self.service == Some(&user.name) && self.site().is_none();
+        let foreign_in = |text| BTreeSet::from_iter(ports_in(text).into_iter().filter(is_foreign));
+        let of_check = Some(foreign_in(self.summary)).filter(|it| is_checked && !it.is_empty());
+        let ports = of_check.unwrap_or_else(|| foreign_in(quote));
         let has_moved = !self.services.values().any(|it| it.is_named(&ports, quote));
         let is_named = |other: &Service| {
             other.is_named(&ports, quote) || (has_moved && other.was_named(&ports, quote))

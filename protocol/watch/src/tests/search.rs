@@ -100,6 +100,17 @@ fn running_container_leads_to_those_in_its_network() {
 }
 
 #[test]
+fn port_in_the_result_of_a_check_counts_more_than_one_in_the_log() {
+    let stack = Stack::new();
+    let summary = "nginx has no server left in its backend shop: 127.0.0.1:8001";
+    let search = Search { check: "work:nginx", summary, ..stack.search() };
+    for log in ["", "connect() to 127.0.0.1:8002 failed"] {
+        let found = search.dependencies_of(&running("nginx", log), None);
+        assert_eq!(Vec::from_iter(found.iter().map(|it| it.name)), ["shop"]);
+    }
+}
+
+#[test]
 fn errors_lead_to_the_next_service_and_else_the_settings_do() {
     let stack = Stack::new();
     for (user, expected) in [

@@ -220,6 +220,7 @@ fn backend_is_missed_only_if_clients_need_it() {
                 name: "db".to_owned(),
                 sessions: count * clients,
                 has_frontend,
+                ..DownBackend::default()
             }]);
             fails(&host.log(""))
         });

@@ -109,7 +109,9 @@ def proxy_without_backend(scene, host):
     host.run("touch /srv/primary; systemctl enable --now api@7001 api@7002 haproxy; systemctl restart haproxy")
     scene.protect()
     host.run("sleep 25; systemctl disable --now api@7002; sleep 10; rm /srv/primary")
-    reports_only(scene, ["no server left in its backend primary"])
+    reports_only(scene, ["no server left in its backend primary: 127.0.0.1:7001"])
+    if blamed := scene.problems("api@7002"):
+        raise FalseAlarm(blamed[0])
     if stopped := [row for row in host.api("status")["services"] if "stopped" in row["states"]]:
         raise FalseAlarm(f"a message would follow about {stopped}")
 
