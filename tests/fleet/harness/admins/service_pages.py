@@ -78,8 +78,7 @@ def one_service(scene, admin, other):
 
 @situation(hosts=THREE, on_request=True, packages=["chromium-driver"], seconds=300)
 def pages_on_a_phone(scene, admin, *others):
-    """Three hosts with 30 services fit two screens, without the list of the last day.
-    With $HEARTEN_SCREENSHOTS, it keeps a picture of each page there."""
+    """Three hosts with 30 services fit two screens. With $HEARTEN_SCREENSHOTS, it keeps a picture of each page there."""
     hosts, heights = [admin, *others], {}
     names = ["billing", "mailer", "search", "thumbnails", "importer", "exporter", "webhooks", "reports", "chat", "feeds", "invoices",
              "orders", "payments", "stock"]
@@ -107,8 +106,6 @@ def pages_on_a_phone(scene, admin, *others):
     with Browser() as browser:
         site = sign_in(browser, admin)
         look("overview", "/", "system services, all healthy")
-        browser.resize(*PHONE)
-        heights["overview", PHONE[0]] -= browser.run("return document.querySelector('ol.fixed')?.offsetHeight ?? 0")
         look("search", "/?q=mail", "mailer-worker")
         look("service", "/services?name=nginx&host=web-2", "Depends on")
         look("risk", "/services?name=mailer", "systemctl enable")

@@ -11,17 +11,13 @@ use std::cmp::Reverse;
 
 const ENTRIES_MAX: usize = 16;
 
-/// Shows the hosts that have answered, newest first.
-pub(super) fn timeline(view: &View<'_>, is_folded: bool) -> Markup {
+/// Of the host whose page it is on, newest first.
+pub(super) fn timeline(view: &View<'_>) -> Markup {
     let surveys = &view.from_hosts.surveys;
-    let host =
-        |peer| html! { @if surveys.len() > 1 { b { (view.ledger.roster().name(peer)) } ": " } };
-    let events =
-        surveys.iter().flat_map(|(peer, it)| it.changes.iter().map(move |one| (*peer, one)));
-    let mut entries = Vec::from_iter(events.map(|(peer, one)| {
+    let events = surveys.values().flat_map(|it| &it.changes);
+    let mut entries = Vec::from_iter(events.map(|one| {
         let loads = loads_text(one.at, &one.loads);
-        let text =
-            html! { p { (host(peer)) (one.title) } @if !loads.is_empty() { p.soft { (loads) } } };
+        let text = html! { p { (one.title) } @if !loads.is_empty() { p.soft { (loads) } } };
         (one.at, Mark::Off, text)
     }));
     let oldest = entries.iter().map(|(at, ..)| *at).min();
@@ -29,12 +25,12 @@ pub(super) fn timeline(view: &View<'_>, is_folded: bool) -> Markup {
     let later = incidents
         .filter(|it| surveys.contains_key(&it.peer) && oldest.is_some_and(|at| at <= it.opened_at));
     entries.extend(later.filter(|it| it.trigger.check().is_some()).map(|it| {
-        let link = html! { p { (host(it.peer)) a href={ "/incidents/" (it.id) } { (problem(view, it).what) } } };
+        let link = html! { p { a href={ "/incidents/" (it.id) } { (problem(view, it).what) } } };
         (it.opened_at, mark_of(it), link)
     }));
     entries.sort_by_key(|(at, ..)| Reverse(*at));
     html! {
-        div id="changes" { @if let Some((latest, ..)) = entries.first() { details.fresh.fold id="timeline" open[!is_folded] {
+        div id="changes" { @if let Some((latest, ..)) = entries.first() { details.fresh.fold id="timeline" open {
             summary { "Changes and crashes, the latest at " (date(*latest)) }
             ol.scenario.dated { @for (at, mark, text) in entries.iter().take(ENTRIES_MAX) {
                 li { span.at { (date(*at)) } (mark) div { (text) } }

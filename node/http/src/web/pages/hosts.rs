@@ -152,7 +152,7 @@ pub(super) fn page(view: &View<'_>, name: &str) -> Result<Markup, ApiError> {
             (head) (view.live(checks(view, peer)))
             div {
                 (view.live(super::board::surveys(view, false)))
-                (view.live(super::changes::timeline(view, false)))
+                (view.live(super::changes::timeline(view)))
                 div.stop {
                     (view.live(super::coverage::section(view, Some(peer), None)))
                     details { summary { "Labels and facts" } (facts) }

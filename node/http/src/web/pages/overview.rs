@@ -49,7 +49,6 @@ pub(super) fn page(view: &View<'_>) -> Markup {
                 h2 { a href="/hosts" { "Hosts" } }
                 (view.live(map(view, &hosts)))
                 (view.live(board::surveys(view, true)))
-                (view.live(super::changes::timeline(view, true)))
                 div.stop { (forms::freeze()) (forms::maintenance("")) }
             }
             (view.live(last_day(view)))
