@@ -9,6 +9,7 @@ use crate::{
     touch::{Author, Touch, TouchKind},
     version::{Kind, State, Subject},
 };
+use protocol_documents::redaction::BLOT;
 use protocol_story::ChangeKind;
 use protocol_types::{
     text::counted,
@@ -342,6 +343,7 @@ impl Change {
             shortened(if keeps_end { line } else { without_end(line) }, QUOTE_CHARACTERS_MAX)
         };
         let text = match (old.as_deref(), new.as_deref()) {
+            (Some(BLOT), Some(BLOT)) => "one line differs".to_owned(),
             (Some(old), Some(new)) if old == new => format!("another value in {}", quote(old)),
             (Some(old), Some(new)) => {
                 let same = old.split(' ').zip(new.split(' ')).take_while(|(a, b)| a == b).count();

@@ -1,6 +1,6 @@
 //! Finds the lines of a log that a service didn't write while it was well.
 
-use protocol_types::report::Server;
+use protocol_types::{report::Server, text::without_colors};
 use regex::Regex;
 use std::{collections::BTreeSet, sync::LazyLock};
 
@@ -46,16 +46,17 @@ pub fn cleaned(line: &str) -> String {
         Regex::new(r#""(?:level|msg|message|error)": ?"((?:[^"\\]|\\.)*)""#)
             .expect("the tests use it")
     });
+    let line = &*without_colors(line);
     let fields = FIELD.captures_iter(line).filter_map(|found| Some(found.get(1)?.as_str()));
     let fields = Vec::from_iter(fields).join(": ");
     let line = if line.starts_with('{') { &fields } else { line };
     NOISE.replace_all(line, " ").split_whitespace().collect::<Vec<_>>().join(" ").replace(" ,", ",")
 }
 
-/// A cleaned line as a part of a sentence: without a Unix time or the key of a time at its start, and without its last mark.
+/// A cleaned line as a part of a sentence: without its last mark, and without a time or a server's introduction at its start.
 pub(crate) fn as_quote(line: &str) -> &str {
     static START: LazyLock<Regex> = LazyLock::new(|| {
-        Regex::new(r#"^(?:\[?[0-9]{10}(?:\.[0-9]+)?\]?:? |[a-z]+=(?:" ")? )"#)
+        Regex::new(r#"^(?:\[?[0-9]{10}(?:\.[0-9]+)?\]?:? |[a-z]+=(?:" ")? |.*?PHP message: )"#)
             .expect("the tests use it")
     });
     line[START.find(line).map_or(0, |it| it.end())..].trim_end_matches(['.', ':'])
@@ -133,6 +134,10 @@ mod tests {
     fn quote_has_no_time_and_no_last_mark() {
         for (line, quote) in [
             ("1799150777: Error: Permission denied.", "Error: Permission denied"),
+            (
+                r#"[error] FastCGI sent in stderr: "PHP message: PHP Fatal error: x"#,
+                "PHP Fatal error: x",
+            ),
             ("ts=2027-01-05T10:00:00.123Z level=error msg=full", "level=error msg=full"),
             ("time=\"2027-01-05T10:00:00Z\" level=error msg=full", "level=error msg=full"),
             ("Syntax error on line 5 of /etc/a.conf:", "Syntax error on line 5 of /etc/a.conf"),

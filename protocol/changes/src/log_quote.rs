@@ -52,13 +52,19 @@ fn entries(log: &str, is_new: &dyn Fn(&str) -> bool) -> Vec<Entry> {
     static EXCEPTION: LazyLock<Regex> =
         LazyLock::new(|| pattern(r"^[A-Za-z_][A-Za-z0-9_.]*(?:: |$)"));
     static FRAME: LazyLock<Regex> = LazyLock::new(|| pattern(r"^\s+(?:at \S|\.\.\. [0-9]+ )"));
-    let mut all: Vec<Entry> = Vec::new();
+    static PLACE: LazyLock<Regex> =
+        LazyLock::new(|| pattern(r#"^\s+File "(?:[^"]*/)?([^"/]+)", line ([0-9]+)$"#));
+    let (mut all, mut place) = (Vec::<Entry>::new(), String::new());
     let (mut is_in_python, mut is_chained, mut has_help) = (false, false, false);
     for raw in log.lines().filter(|it| !it.trim().is_empty()) {
         let is_indented = raw.starts_with([' ', '\t']);
         let exception = |text: &str| Entry { text: cleaned(text), kind: Kind::Exception };
         // Many programs print their help after an error.
         has_help |= raw.get(..6).is_some_and(|it| it.eq_ignore_ascii_case("usage:"));
+        // Python only names no function for an error in the syntax, whose text says nothing without its place.
+        if let Some(found) = PLACE.captures(raw) {
+            place = format!(" in {}:{}", &found[1], &found[2]);
+        }
         if raw.ends_with("Traceback (most recent call last):") {
             is_in_python = true;
         } else if raw.starts_with("During handling of the above exception") {
@@ -67,7 +73,8 @@ fn entries(log: &str, is_new: &dyn Fn(&str) -> bool) -> Vec<Entry> {
             // The exception before was caught, so it is not why the program has ended.
             let was_caught = std::mem::take(&mut is_chained);
             all.pop_if(|it| was_caught && it.kind == Kind::Exception);
-            all.extend(is_new(raw).then(|| exception(raw)));
+            let text = raw.to_owned() + &std::mem::take(&mut place);
+            all.extend(is_new(raw).then(|| exception(&text)));
             is_in_python = false;
         } else if let Some(root) = raw.trim_start().strip_prefix("Caused by: ") {
             if is_new(raw) {
@@ -180,4 +187,32 @@ pub fn quote(log: &str, is_down: bool, is_new: &dyn Fn(&str) -> bool) -> Option<
 pub fn last_words(log: &str) -> Option<String> {
     let last = log.lines().rfind(|it| !it.trim().is_empty() && !is_generic(it));
     quote(log, true, &|_| true).or_else(|| Some(without_passwords(&cleaned(last?))))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quote_has_the_place_of_an_error_in_the_syntax() {
+        let python =
+            "Traceback (most recent call last):\n  File \"/srv/a/main.py\", line 9, in load\n";
+        for (log, expected) in [
+            ("\u{1b}[31mERR\u{1b}[0m \u{1b}[36merror=\u{1b}[0mfull".to_owned(), "ERR error=full"),
+            (format!("{python}KeyError: 'a'"), "KeyError: 'a'"),
+            (
+                format!(
+                    "{python}  File \"/srv/a/urls.py\", line 2\n    imort a\nSyntaxError: invalid syntax"
+                ),
+                "SyntaxError: invalid syntax in urls.py:2",
+            ),
+            (
+                "*** FATAL CONFIG FILE ERROR ***\n>>> 'requirepass'\nwrong number of arguments"
+                    .to_owned(),
+                ">>> 'requirepass' wrong number of arguments",
+            ),
+        ] {
+            assert_eq!(quote(&log, true, &|_| true).unwrap(), expected);
+        }
+    }
 }

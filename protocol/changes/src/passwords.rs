@@ -10,6 +10,7 @@ use crate::{
     visitors::ServerAddresses,
 };
 use protocol_documents::redaction::BLOT;
+use protocol_story::Cause;
 use std::{cmp::Reverse, collections::BTreeSet, ops::Range};
 
 /// A site has hundreds of scripts. Of a larger one, only some lines are searched.
@@ -153,8 +154,12 @@ impl Passwords {
 
     /// The words that replace a quote from a log, if it may have a password that is not known.
     pub fn instead_of_log(&self) -> Option<String> {
-        let path = self.unsearched.as_ref()?;
-        Some(format!("the log is not quoted, because {path} is too large to search for passwords"))
+        Some(Cause::Unquoted(self.unsearched.clone()?).to_string())
+    }
+
+    /// The file that keeps its logs from being quoted.
+    pub(crate) fn unsearched(&self) -> Option<&str> {
+        self.unsearched.as_deref()
     }
 
     /// The values whose key or form shows that they are passwords.

@@ -268,12 +268,13 @@ impl Failure<'_> {
 
     fn state_of(&self, place: usize, passwords: &Passwords) -> Option<Cause> {
         let ServiceNow { name, down_since, quote, .. } = &self.involved[place];
-        let quote = quote.as_deref().map(|quote| crate::log_lines::as_quote(quote).to_owned());
-        let quote = quote.map(|it| {
-            let hidden = || passwords.servers.hide_visitors(&masked(passwords, it));
-            passwords.instead_of_log().unwrap_or_else(hidden)
+        let unsearched = passwords.unsearched().filter(|_| quote.is_some());
+        let quote = quote.as_deref().filter(|_| unsearched.is_none()).map(|it| {
+            let line = crate::log_lines::as_quote(it).to_owned();
+            passwords.servers.hide_visitors(&masked(passwords, line))
         });
         Some(match (place, down_since) {
+            (0, _) | (_, None) if let Some(path) = unsearched => Cause::Unquoted(path.to_owned()),
             (0, _) => Cause::Logged { service: None, line: quote? },
             (_, Some(_)) => Cause::Down { service: name.clone(), line: quote },
             (_, None) => Cause::Logged { service: Some(name.clone()), line: quote? },

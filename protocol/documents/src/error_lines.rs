@@ -25,7 +25,7 @@ const GENERIC: [&str; 12] = [
 const PROGRESS: [&str; 6] =
     ["starting ", "started ", "stopping ", "stopped ", "reloading ", "reloaded "];
 
-const TROUBLE: [&str; 20] = [
+const TROUBLE: [&str; 21] = [
     "error",
     "fail",
     "emerg",
@@ -38,6 +38,7 @@ const TROUBLE: [&str; 20] = [
     "unable",
     "invalid",
     "unknown",
+    "wrong ",
     "no such",
     "not found",
     "refused",

@@ -117,6 +117,7 @@ impl Agent {
                 checks: self.checks.details(),
                 is_quiet: self.context.pauses.is_quiet,
                 risks: self.context.risks.clone(),
+                changed_at: self.context.changed_at,
             },
         };
         self.context.view.keep(report.clone().into());

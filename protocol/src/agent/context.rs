@@ -62,6 +62,8 @@ pub struct AgentContext {
     pub(crate) pauses: crate::agent::local_pause::state::LocalPauses,
     /// `None` until this host has looked for risks.
     pub(crate) risks: Option<Vec<crate::types::risk::Risk>>,
+    /// Its latest deploy, edit or update.
+    pub(crate) changed_at: Option<Timestamp>,
     pub(crate) self_health: SelfHealth,
     pub(crate) watched: WatchedPeers,
     pub(crate) paths: crate::agent::paths::own::OwnPaths,

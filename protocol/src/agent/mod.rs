@@ -173,6 +173,7 @@ impl Agent {
             newest_revision: 0,
             alarms: BTreeMap::new(),
             risks: None,
+            changed_at: None,
             pauses: local_pause::state::LocalPauses::default(),
         };
         let mut agent = Self {

@@ -24,6 +24,7 @@ const BLOCKED: &str = "a restart can't help, because connections don't reach the
 const OTHER_CAUSE: &str = "that would not remove the cause";
 const NO_BACKEND: &str = "no service on this host looks stuck";
 const NO_CONTAINER: &str = "it has no container that could be started";
+const NO_MANAGER: &str = "its manager doesn't run";
 const RESTARTED: &str = "one has just been tried";
 const ASKS_FIRST: &str = "the mesh has ask_before_healing";
 
@@ -54,6 +55,8 @@ impl AgentContext {
             && (details.leftover.is_empty() || !moves_leftover(step));
         let why = if details.lacks_container && (may_skip || heals) {
             NO_CONTAINER
+        } else if details.lacks_manager && (may_skip || heals) {
+            NO_MANAGER
         } else if step.is_restart() && asks && details.is_blocked {
             BLOCKED
         } else if step.is_restart() && asks && has_restarted_unasked(incident) {

@@ -35,6 +35,11 @@ pub fn report_risks(agent: &mut Agent, risks: &[Risk]) {
     }
 }
 
+/// For the letter.
+pub fn report_latest_change(agent: &mut Agent, at: Option<crate::types::time::Timestamp>) {
+    agent.published.1 |= std::mem::replace(&mut agent.context.changed_at, at) != at;
+}
+
 /// Leaves out silent hosts. The most urgent risks come first.
 pub fn known_risks(context: &AgentContext) -> Vec<HostRisk> {
     let mut all = Vec::new();

@@ -7,7 +7,15 @@ use super::context::AgentContext;
 use crate::{
     document::Step,
     ledger::incident::Incident,
-    types::{refusal::Refusal, report::CheckDetails, time::Timestamp, verdict::Verdict},
+    types::{
+        id::PeerId,
+        refusal::Refusal,
+        report::{CheckDetails, Server},
+        service_status::ServiceStatus,
+        silence::Silence,
+        time::Timestamp,
+        verdict::Verdict,
+    },
 };
 use std::time::Duration;
 
@@ -15,10 +23,32 @@ use std::time::Duration;
 const RECOVERED_FOR: Duration = Duration::from_secs(5);
 
 impl AgentContext {
-    /// What the affected host has reported about the check of an incident.
+    /// What the affected host has reported about the check of an incident. Only the mesh knows which hosts are silent.
     pub(super) fn details_of(&self, incident: &Incident) -> CheckDetails {
         let check = incident.trigger.check();
-        check.map(|check| self.view.details(incident.peer, check)).unwrap_or_default()
+        let mut details =
+            check.map(|check| self.view.details(incident.peer, check)).unwrap_or_default();
+        let is_unexplained = details.status.is_some_and(ServiceStatus::fails_while_it_runs)
+            && details.server.is_none()
+            && !details.can_undo;
+        if is_unexplained && let Some(server) = self.silent_server_of(incident.peer, &details) {
+            (details.server, details.restart_of) = (Some(server), String::new());
+        }
+        details
+    }
+
+    /// A client only waits for a server that has lost its power, and logs nothing.
+    fn silent_server_of(&self, peer: PeerId, details: &CheckDetails) -> Option<Server> {
+        let own = self.view.all_details(peer).filter(|(_, it)| {
+            !it.service.is_empty() && [&details.service, &details.restart_of].contains(&&it.service)
+        });
+        let is_gone = |server: &&Server| {
+            self.ledger.open_incidents().any(|it| {
+                it.trigger.silence() == Some(Silence::Unreachable)
+                    && self.is_host(it.peer, &server.host)
+            })
+        };
+        own.flat_map(|(_, it)| &it.used_servers).find(is_gone).cloned()
     }
 
     /// The worker asks this right before a step, because the stop may be newer than the assignment.

@@ -80,6 +80,8 @@ pub enum Cause {
     Unrecorded(Vec<String>),
     /// All hints and the way back, from a host of an older release.
     Hint(String),
+    /// A log can't be quoted, because this file is too large to search for passwords.
+    Unquoted(String),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -191,6 +193,12 @@ impl fmt::Display for Cause {
                 f,
                 "Nothing points to the {count} recent changes of this host: see `hearten changes`"
             ),
+            Self::Unquoted(path) => {
+                write!(
+                    f,
+                    "the log is not quoted, because {path} is too large to search for passwords"
+                )
+            }
             Self::NoGoodState => f.write_str("No working state of this service is recorded"),
             Self::Unrecorded(folders) => {
                 write!(f, "Not all files in {} are recorded", folders.join(" and "))
@@ -217,7 +225,11 @@ impl Cause {
     pub const fn is_of_services(&self) -> bool {
         matches!(
             self,
-            Self::ClosedPort { .. } | Self::Waiting(_) | Self::Down { .. } | Self::Logged { .. }
+            Self::ClosedPort { .. }
+                | Self::Waiting(_)
+                | Self::Down { .. }
+                | Self::Logged { .. }
+                | Self::Unquoted(_)
         )
     }
 
@@ -230,7 +242,7 @@ impl Cause {
             Self::ClosedPort { .. } | Self::Waiting(_) => 3,
             Self::Logged { .. } => 4,
             Self::StepOutput(_) => 5,
-            Self::Symptom { .. } => 6,
+            Self::Symptom { .. } | Self::Unquoted(_) => 6,
             Self::Differs { .. } | Self::Unproven(_) | Self::Hint(_) => 7,
             Self::Unrelated(_) | Self::NoGoodState | Self::Unrecorded(_) => return None,
         })
@@ -258,7 +270,9 @@ impl Cause {
             }
             Self::Symptom { subject: Some(_), text } if is_first => format!("It {text}"),
             Self::Symptom { subject: Some(subject), text } => format!("{} {text}", short(subject)),
-            Self::OnHost { .. } | Self::ClosedPort { .. } => capitalized(&self.to_string()),
+            Self::OnHost { .. } | Self::ClosedPort { .. } | Self::Unquoted(_) => {
+                capitalized(&self.to_string())
+            }
             Self::Text(_)
             | Self::Shortage(_)
             | Self::Waiting(_)
@@ -272,13 +286,33 @@ impl Cause {
         }
     }
 
+    /// A quote need not repeat the folders of the file that the message has named.
+    pub(crate) fn without_folders_of(&self, path: &str) -> Self {
+        let file = path.rsplit_once('/').map_or(path, |(_, file)| file);
+        let mut short = self.clone();
+        if let Self::Logged { line, .. } | Self::Down { line: Some(line), .. } = &mut short {
+            let is_in_path = |c: char| c.is_alphanumeric() || "/._-@".contains(c);
+            let words = line.split_inclusive(|c| !is_in_path(c)).map(|word| {
+                let found = word.trim_end_matches(|c| !is_in_path(c));
+                match found.strip_suffix(file).filter(|it| it.starts_with('/') && it.ends_with('/'))
+                {
+                    Some(folders) => &word[folders.len()..],
+                    None => word,
+                }
+            });
+            *line = words.collect();
+        }
+        short
+    }
+
     fn texts(&mut self) -> Vec<&mut String> {
         match self {
             Self::Text(text)
             | Self::Shortage(text)
             | Self::Waiting(text)
             | Self::StepOutput(text)
-            | Self::Hint(text) => vec![text],
+            | Self::Hint(text)
+            | Self::Unquoted(text) => vec![text],
             Self::Change(change) | Self::Unproven(change) => {
                 let NamedChange { name, when, author, summary, with, .. } = change;
                 [name, summary].into_iter().chain(when).chain(author).chain(with).collect()

@@ -62,7 +62,7 @@ word_enum! {
         Stopped = "was stopped",
         Crashing = "keeps crashing",
         Frozen = "doesn't answer",
-        Slow = "is too slow",
+        Slow = "doesn't answer in time",
         Failed = "has failed",
     }
 }
@@ -187,7 +187,7 @@ impl Problem {
                 Condition::Removed | Condition::Stopped => condition.as_str(),
                 Condition::Crashing => "kept crashing",
                 Condition::Frozen => "didn't answer",
-                Condition::Slow => "was too slow",
+                Condition::Slow => "didn't answer in time",
                 Condition::Failed => "failed",
             },
             Self::Host(HostCondition::Unreachable) => return "the host was unreachable".to_owned(),

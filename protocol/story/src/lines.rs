@@ -1,7 +1,7 @@
 //! Turns a story into a few lines. The cause gets the room that the others leave, and a risk is never cut.
 
 use crate::{
-    Cause, Condition, Credit, Next, Problem, Recovery, Stage, Story,
+    Cause, Condition, Credit, Next, Problem, Recovery, Remark, Stage, Story,
     words::{as_beginning, capitalized, length, sentences, shortened},
 };
 use protocol_types::time::format_span;
@@ -11,7 +11,7 @@ use std::time::Duration;
 const MESSAGE_CHARACTERS: usize = 320;
 
 /// However long the other lines are, each fact of the cause gets so much.
-const FACT_CHARACTERS_MIN: usize = 80;
+const FACT_CHARACTERS_MIN: usize = 100;
 /// A path and a changed line need more.
 const CHANGE_CHARACTERS_MIN: usize = 130;
 
@@ -70,17 +70,24 @@ impl Story {
         self.effect.title(&words, leads)
     }
 
+    /// The outages before this one are only named if there is room, or if they explain its question.
     pub fn lines(&self) -> Lines {
+        let whole = self.lines_with(|_| true);
+        let short = self.lines_with(|it| !matches!(it, Remark::Earlier(_)));
+        let fits = whole.cause == short.cause && length(&whole.text()) <= MESSAGE_CHARACTERS;
+        let explains = matches!(&self.next, Next::Question(it) if it.standing_approval.is_some());
+        if fits || explains { whole } else { short }
+    }
+
+    fn lines_with(&self, is_shown: fn(&Remark) -> bool) -> Lines {
         let (facts, title) = (self.best_facts(), self.title());
         let quoted = facts.iter().find_map(|fact| {
             if let Cause::StepOutput(output) = fact { Some(output.as_str()) } else { None }
         });
-        let shown = facts.iter().find_map(|fact| {
-            if let Cause::Change(change) = fact { Some(change.name.as_str()) } else { None }
-        });
         let of_question =
             if let Next::Question(question) = &self.next { Some(question.remarks()) } else { None };
-        let remarks = self.remarks.iter().map(|it| it.sentence(self.incident));
+        let remarks =
+            self.remarks.iter().filter(|it| is_shown(it)).map(|it| it.sentence(self.incident));
         let credit = match &self.stage {
             // That reason has it already.
             Stage::Over { recovery: Recovery::Logged(_), .. } => String::new(),
@@ -93,7 +100,7 @@ impl Story {
             reach,
             title,
             tried: self.history(quoted),
-            next: self.next_line(shown),
+            next: self.next_line(shown_change(&facts)),
             risk: sentences(self.risks()),
             remarks: sentences(of_question.into_iter().flatten().chain(remarks)),
             ..Lines::default()
@@ -120,28 +127,32 @@ impl Story {
     pub(crate) fn best_facts(&self) -> Vec<&Cause> {
         let all = || self.findings.causes.iter().chain(&self.observed);
         let is_explained = self.findings.causes.iter().any(|it| !it.is_hint());
+        // A site can be down in many ways.
         let is_simply_down = matches!(
-            self.effect.problem,
+            &self.effect.problem,
             Problem::Service {
                 condition: Condition::Down | Condition::Crashing | Condition::Failed,
-                ..
-            }
+                name,
+            } if !name.contains("://")
         );
         let asks_for_undo = matches!(&self.next, Next::Question(it) if it.is_undo);
         let adds_nothing = |cause: &Cause| {
             // The steps of recipes quote the same log as their host.
             (matches!(cause, Cause::StepOutput(_)) && is_explained)
                 || (matches!(cause, Cause::Symptom { .. }) && is_explained && is_simply_down)
-                || (matches!(cause, Cause::Hint(_)) && asks_for_undo)
+                || (matches!(cause, Cause::Hint(_) | Cause::Unquoted(_)) && asks_for_undo)
+                // With a shortage at hand, the errors of other services are not the reason.
+                || (matches!(cause, Cause::Logged { service: Some(_), .. })
+                    && all().any(|it| matches!(it, Cause::Shortage(_))))
                 || (matches!(cause, Cause::Server { .. })
                     && all().any(|it| matches!(it, Cause::OnHost { .. })))
         };
         let mut facts = Vec::from_iter(all().filter(|it| it.rank().is_some() && !adds_nothing(it)));
-        // "Has errors" says too little about a unit. A site logs more than its status says.
+        // Without a quote, "has errors" says too little about a unit. A site logs more than its status says.
         let is_vague = matches!(
             &self.effect.problem,
             Problem::Service { name, condition: Condition::HasErrors } if !name.contains("://")
-        );
+        ) && !all().any(|it| matches!(it, Cause::Logged { service: None, .. }));
         facts.sort_by_key(|it| {
             let leads = is_vague && matches!(it, Cause::Symptom { subject: Some(_), .. });
             if leads { Some(1) } else { it.rank() }
@@ -166,9 +177,14 @@ impl Story {
         };
         let texts = |is_tight: bool| {
             let all = facts.iter().enumerate();
-            Vec::from_iter(all.map(|(place, it)| match it.sentence(place == 0, is_tight) {
-                text if place == 0 => as_beginning(text),
-                text => text,
+            Vec::from_iter(all.map(|(place, it)| {
+                let short = shown_change(facts)
+                    .filter(|_| is_tight)
+                    .map(|path| it.without_folders_of(path));
+                match short.as_ref().unwrap_or(it).sentence(place == 0, is_tight) {
+                    text if place == 0 => as_beginning(text),
+                    text => text,
+                }
             }))
         };
         let room = room.saturating_sub(length(&place));
@@ -176,7 +192,13 @@ impl Story {
             [false, true].map(|it| line(texts(it))).into_iter().find(|it| length(it) <= room);
         let text = whole.unwrap_or_else(|| {
             let mut texts = texts(true);
-            if matches!(facts, [_, Cause::Symptom { .. } | Cause::Unproven(_)]) {
+            let is_vague = matches!(
+                self.effect.problem,
+                Problem::Service { condition: Condition::HasErrors, .. }
+            );
+            if matches!(facts, [_, Cause::Unproven(_)])
+                || (!is_vague && matches!(facts, [_, Cause::Symptom { .. }]))
+            {
                 texts.pop();
             }
             let room = room.saturating_sub(length(unknown) + 2 * texts.len());
@@ -218,6 +240,12 @@ impl Story {
             Stage::Closed { reason, .. } => vec![format!("Reason: {reason}")],
         })
     }
+}
+
+fn shown_change<'a>(facts: &[&'a Cause]) -> Option<&'a str> {
+    facts
+        .iter()
+        .find_map(|it| if let Cause::Change(change) = it { Some(&*change.name) } else { None })
 }
 
 /// Rounds up, because nothing lasts no time.

@@ -88,6 +88,8 @@ pub enum Advice {
     Promote,
     CheckDisk,
     Notifier(String),
+    /// With the name of the program whose manager doesn't run.
+    Manager(String),
 }
 
 impl Advice {
@@ -98,6 +100,11 @@ impl Advice {
             }
             Self::Job(name) if is_plain(name) => {
                 return format!("For its last runs: `hearten job show {name}`");
+            }
+            Self::Manager(name)
+                if is_plain(name) && let ["systemd", user, _] = Vec::from_iter(name.split('/'))[..] =>
+            {
+                return format!("To see why, run `systemctl status user@$(id -u {user})` there");
             }
             Self::Ladder(name) => {
                 return format!("Ladder \"{name}\" waits for a person because of an earlier failure");
@@ -110,6 +117,7 @@ impl Advice {
             }
             Self::Notifier(name) => return format!("To try it: `hearten notifier test {name}`"),
             Self::NoRepair | Self::Service(_) | Self::Job(_) => "Hearten has no repair for this",
+            Self::Manager(_) => "Start that manager, because Hearten can't",
             Self::NoStepLeft => "No step is left",
             Self::Unclear => "Nothing is repaired without a clear result",
             Self::FreeSpace => "Free some space there, because Hearten deletes none of your files",
@@ -141,6 +149,8 @@ impl Story {
         let Next::Question(question) = &self.next else { return None };
         let service =
             Some(short_name(&question.service)).filter(|it| !it.is_empty()).unwrap_or("it");
+        let is_down =
+            |it: &Cause| matches!(it, Cause::Down { service, .. } if *service == question.service);
         let action = match (&question.step, &self.findings.remedy) {
             (_, Some(Remedy::Undo(offer))) if question.is_undo => match &offer.only {
                 Some(only) if shown == Some(only) => "undo that change".to_owned(),
@@ -148,6 +158,9 @@ impl Story {
             },
             (StepName::Undo, _) => "undo the change".to_owned(),
             (StepName::Start, _) => format!("start {service}"),
+            (StepName::Restart, _) if self.findings.causes.iter().any(is_down) => {
+                format!("start {service}")
+            }
             (StepName::Restart, _) => format!("restart {service}"),
             (own, _) if question.is_for_backend => format!("run {own} for {service}"),
             (own, _) => format!("run {own}"),

@@ -1,5 +1,5 @@
 use super::*;
-use protocol_types::id::IncidentId;
+use protocol_types::{healing::EarlierOutages, id::IncidentId};
 
 const PATH: &str = "/etc/nginx/shop.conf";
 
@@ -83,6 +83,43 @@ fn alarm_about_errors_of_a_unit_says_which_ones() {
         "{:?}",
         story.lines()
     );
+}
+
+#[test]
+fn alarm_about_errors_quotes_the_log_of_their_unit() {
+    let mut story = asked(vec![edit(), logged("KeyError: 'tag'")], restore());
+    let name = "shop.service".to_owned();
+    story.effect.problem = Problem::Service { name: name.clone(), condition: Condition::HasErrors };
+    story.observed = vec![Cause::Symptom { subject: Some(name), text: "logs a new error".into() }];
+    assert!(story.lines().cause.ends_with("81. Log: KeyError: 'tag'."), "{:?}", story.lines());
+}
+
+#[test]
+fn tight_message_gives_up_earlier_outages_and_folders_before_the_error() {
+    let earlier = Remark::Earlier(EarlierOutages { count: 1, cure: None });
+    let error = "Fatal error: Uncaught Error: Call to undefined function addd_filter() in";
+    for (line, shown, has_remark) in [
+        (
+            format!(
+                "{error} /home/anna/sites/booking.example/public/wp-content/mu-plugins/shop.conf:4"
+            ),
+            format!("{error} shop.conf:4"),
+            false,
+        ),
+        ("no /a/shop.conf".to_owned(), "no /a/shop.conf".to_owned(), true),
+    ] {
+        let mut story = asked(vec![edit(), logged(&line)], restore());
+        story.remarks.push(earlier.clone());
+        let text = story.lines().text();
+        assert_eq!((text.contains(&shown), text.contains("2 times")), (true, has_remark), "{text}");
+    }
+}
+
+#[test]
+fn shortage_is_not_followed_by_the_log_of_another_service() {
+    let other = Cause::Logged { service: Some("db".to_owned()), line: "no role".to_owned() };
+    let causes = vec![Cause::Shortage("shop has no descriptors left".to_owned()), other];
+    assert_eq!(asked(causes, restore()).lines().cause, "shop has no descriptors left.");
 }
 
 #[test]

@@ -71,6 +71,23 @@ fn tap_runs_the_step_once_and_the_audit_log_names_the_user() {
 }
 
 #[test]
+fn tap_runs_the_step_once_although_agents_restart_in_its_middle() {
+    let (mut driver, message) = asked(RESTART, "answers = ['7']");
+    let code = code_of(&mut driver, &message, Approve);
+    // The leader has read the tap, but not stored it. The chat delivers it again.
+    read(&mut driver, &code, ANNA).expect("it is genuine");
+    (1..=3).for_each(|host| driver.restart(host));
+    driver.pass(15_000);
+    assert!(driver.steps().is_empty(), "{}", driver.history());
+    let answer = read(&mut driver, &code, ANNA).expect("the question is still open");
+    driver.write(Record::Answered(answer.into())).expect("the question is open");
+    driver.restart(1);
+    driver.pass(30_000);
+    assert_eq!(read(&mut driver, &code, ANNA), Err(TapError::Invalid));
+    assert_eq!(driver.steps(), ["cure"], "{}", driver.history());
+}
+
+#[test]
 fn denial_and_acknowledgement_run_nothing() {
     let (mut driver, message) = asked(RESTART, "answers = ['7']");
     let [approval, denial, ack] =

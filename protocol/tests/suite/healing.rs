@@ -264,6 +264,19 @@ fn backend_is_not_restarted_while_its_server_on_another_host_fails() {
     }
 }
 
+#[test]
+fn client_of_a_dead_host_gets_no_restart_and_no_second_alarm() {
+    for (used, expected) in [("web-3", &[Called][..]), ("web-1", &[Called, Asked])] {
+        let mut driver = mesh("", [Effect::Fails; 2]);
+        driver.kill(3);
+        driver.until("the alarm about the host", |it| !news(it).is_empty());
+        let server = Server { host: used.to_owned(), port: Some(5432) };
+        fail(&mut driver, 2).used_servers = [server].into();
+        driver.pass(120_000);
+        assert_eq!(news(&driver), expected, "{}", driver.history());
+    }
+}
+
 /// Someone has stopped `db.service` on this host, a while ago.
 fn with_stopped_database(host: u64) -> Driver {
     let check = "{ name = 'db', unit = 'db' }, { name = \"shop\", tcp";

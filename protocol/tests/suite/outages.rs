@@ -290,6 +290,34 @@ fn side_page_makes_no_sound_until_the_whole_site_fails() {
 }
 
 #[test]
+fn busy_container_makes_no_sound_unless_a_proxy_fails_or_it_lasts() {
+    for (server, expected) in [(APP, &["info", "critical"][..]), ("nginx", &["critical"])] {
+        let mut driver = mesh(&DOCUMENTS.replace("unit = ", "container = "), Effect::Fails);
+        set(&mut driver, APP, AnswersWrongly).is_busy_alone = true;
+        set(&mut driver, SITE, AnswersWrongly).service = server.to_owned();
+        driver.pass(90_000);
+        assert_eq!(severities(&driver), expected[..1], "{}", driver.history());
+        let text = messages(&driver).remove(0).text;
+        assert!(text.contains("Restart "), "{text}");
+        set(&mut driver, APP, AnswersWrongly);
+        driver.pass(60_000);
+        assert_eq!(severities(&driver), expected, "{}", driver.history());
+    }
+}
+
+#[test]
+fn no_start_is_offered_for_a_program_without_its_manager() {
+    for lacks_manager in [false, true] {
+        let mut driver = mesh(DOCUMENTS, Effect::Fails);
+        set(&mut driver, APP, CannotStart).lacks_manager = lacks_manager;
+        driver.pass(90_000);
+        let text = messages(&driver).remove(0).text;
+        let found = [text.contains("Start that manager"), !text.contains("hearten approve")];
+        assert_eq!(found, [lacks_manager; 2], "{text}");
+    }
+}
+
+#[test]
 fn service_of_the_system_only_wakes_people_if_a_site_fails_with_it_or_a_document_says_so() {
     let declared = DOCUMENTS.replace(r#"unit = "*","#, r#"unit = "*", severity = "critical","#);
     for (documents, has_site, expected) in

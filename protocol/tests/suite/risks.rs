@@ -7,7 +7,10 @@ use crate::common::{
     ordered,
 };
 use protocol::{
-    agent::{Notification, risks::report_risks},
+    agent::{
+        Notification,
+        risks::{report_latest_change, report_risks},
+    },
     record::{Record, operator_command::Action},
     types::{
         report::CheckDetails,
@@ -151,6 +154,10 @@ fn thirty_days_with_many_leaders_have_four_letters() {
     for day in 0..30 {
         match day {
             1 => outage(driver, 2, false),
+            9 => {
+                let at = driver.clock(2).wall;
+                report_latest_change(&mut driver.host(2).agent, Some(at));
+            }
             15..=17 => outage(driver, 3, true),
             22 => report(driver, 1, &[risk("feed")]),
             _ => {}
@@ -161,7 +168,7 @@ fn thirty_days_with_many_leaders_have_four_letters() {
     let letters = Vec::from_iter(about(driver, "letter").into_iter().map(|it| it.text));
     let expected = [
         "Your week: 1 healed, 0 needed you, 0 risks.\nHealed without you:\n- shop on web-2",
-        "Your week: 0 healed, 0 needed you, 0 risks.\nNothing has failed.",
+        "Your week: 0 healed, 0 needed you, 0 risks.\nNothing has failed.\nChanged, see `hearten changes`:\n- web-2",
         "Your week: 0 healed, 3 needed you, 0 risks.\nKeeps failing:\n- shop on web-3, 3 times\nA standing approval would \
         have spared 3 pages: `hearten approve --always --service shop.service --host web-3`",
         "Your week: 0 healed, 0 needed you, 1 risk.\nNothing has failed.\nWill break, see `hearten doctor`:\n\

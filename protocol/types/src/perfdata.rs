@@ -89,7 +89,7 @@ impl PluginOutput {
     /// Parses any output without errors. Text that is not performance data stays text, and invalid
     /// data is ignored.
     pub fn parse(output: &str) -> Self {
-        let output = without_colors(output);
+        let output = crate::text::without_colors(output);
         let mut lines = output.lines().map(str::trim_end).skip_while(|line| line.is_empty());
         let mut parsed = Self::default();
         let Some(first) = lines.next() else { return parsed };
@@ -116,17 +116,6 @@ impl PluginOutput {
     fn read_data(&mut self, text: &str) {
         self.data.extend(read_data(text).take(DATA_MAX - self.data.len()));
     }
-}
-
-/// Removes the sequences that color a terminal, and replaces NUL.
-fn without_colors(output: &str) -> String {
-    let mut parts = output.split("\u{1b}[");
-    let first = parts.next().into_iter();
-    let others = parts.map(|part| {
-        let rest = part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';');
-        rest.strip_prefix(|c: char| c.is_ascii_alphabetic()).unwrap_or(part)
-    });
-    first.chain(others).collect::<String>().replace('\0', " ")
 }
 
 /// The valid data in a text. Some plugins separate them with commas.

@@ -31,6 +31,10 @@ impl Recurrence {
         self.times.drain(..self.times.len().saturating_sub(KEPT_MAX));
     }
 
+    pub fn forget_since(&mut self, at: Timestamp) {
+        self.times.retain(|it| *it < at);
+    }
+
     pub fn count(&self, now: Timestamp) -> usize {
         self.times.iter().filter(|it| now.since(**it) < Self::WITHIN).count()
     }
@@ -38,6 +42,11 @@ impl Recurrence {
     /// Oldest first.
     pub fn times(&self) -> &[Timestamp] {
         &self.times
+    }
+
+    /// The time since its first event.
+    pub fn age(&self, now: Timestamp) -> Duration {
+        self.times.first().map(|it| now.since(*it)).unwrap_or_default()
     }
 
     /// True once for each series.

@@ -6,7 +6,7 @@ use super::{
     service_status::ServiceStatus,
     shared_change::{EditId, Packages},
 };
-use crate::{id::Name, numbered};
+use crate::{id::Name, numbered, time::Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -67,12 +67,17 @@ numbered! {
         28 => lacks_container: bool, since Healing;
         /// The project of Compose to which its container belongs.
         29 => project: String, since ServicePages;
-        /// It is a unit of a package, and serves no clients of its own over the network.
+        /// It is a unit of a package, and serves no clients of its own over the network. While it fails, this also
+        /// says that it runs no containers, sessions or programs.
         30 => is_system: bool, since ServicePages;
         /// The latest probe has failed, but the verdict doesn't say so yet.
         31 => is_confirming: bool, since OneVerdict;
         /// The first page of the site is whole, and only the log of its server has errors.
         32 => has_only_side_errors: bool, since Stories;
+        /// It gives no answers while it writes a file, and no visitor was seen to wait.
+        33 => is_busy_alone: bool, since Stories;
+        /// The manager of the program doesn't run, so no step could start it.
+        34 => lacks_manager: bool, since Stories;
     }
 }
 
@@ -114,6 +119,8 @@ numbered! {
         2 => is_quiet: bool, since DailyUse;
         /// `None` until the host has looked. It only does so if it watches a service.
         3 => risks: Option<Vec<Risk>>, since Risks;
+        /// The latest deploy, edit or update on the host.
+        4 => changed_at: Option<Timestamp>, since Stories;
     }
 }
 

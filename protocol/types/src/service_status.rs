@@ -28,6 +28,10 @@ impl ServiceStatus {
         matches!(self, Self::Stopped | Self::NotOurs)
     }
 
+    pub const fn fails_while_it_runs(self) -> bool {
+        matches!(self, Self::Frozen | Self::Busy | Self::AnswersWrongly)
+    }
+
     /// The verdict of a check that finds its service in this state.
     pub const fn verdict(self) -> Verdict {
         match self {

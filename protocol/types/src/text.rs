@@ -63,6 +63,17 @@ pub fn decode_output(bytes: &[u8]) -> String {
     text
 }
 
+/// Removes the sequences that color a terminal, and replaces NUL.
+pub fn without_colors(output: &str) -> String {
+    let mut parts = output.split("\u{1b}[");
+    let first = parts.next().into_iter();
+    let others = parts.map(|part| {
+        let rest = part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';');
+        rest.strip_prefix(|c: char| c.is_ascii_alphabetic()).unwrap_or(part)
+    });
+    first.chain(others).collect::<String>().replace('\0', " ")
+}
+
 pub const fn has_utf16_mark(bytes: &[u8]) -> bool {
     matches!(bytes, [0xff, 0xfe, ..] | [0xfe, 0xff, ..])
 }

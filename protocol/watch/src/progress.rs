@@ -47,6 +47,8 @@ pub struct Look {
     pub has_unix_clients: bool,
     /// The servers on other hosts that it has connected to, or that have sent data.
     pub called: BTreeSet<SocketAddr>,
+    /// One of its clients is on another host.
+    pub has_visitor: bool,
     pub tally: Tally,
 }
 
@@ -62,6 +64,8 @@ pub struct Progress {
     pub traffic: Traffic,
     /// A server on another host. No one here can see whether that works.
     pub called: Option<SocketAddr>,
+    #[serde(default)]
+    pub has_visitors: bool,
 }
 
 impl Progress {
@@ -115,6 +119,7 @@ impl Progress {
             waits,
             traffic: Traffic::of(looks),
             called,
+            has_visitors: looks.iter().any(|it| it.has_visitor),
         }
     }
 

@@ -236,7 +236,7 @@ async fn renewal_error(name: &str, port: Option<&Port>) -> HostResult<Option<Str
             .join(&b'\n')
     });
     text = text + "\n" + &String::from_utf8_lossy(&logs.await?);
-    Ok(error_about(name.trim_start_matches("*."), &text).map(str::to_owned))
+    Ok(error_about(name.trim_start_matches("*."), &text).map(protocol_changes::log_lines::cleaned))
 }
 
 fn error_about<'a>(name: &str, log: &'a str) -> Option<&'a str> {

@@ -78,15 +78,15 @@ impl Restoration<'_> {
         let overwritten =
             changes.changed_again(&Vec::from_iter(restored.iter().map(Undo::reversed))).await;
         let (paths, end) = (paths_of(&restored), self.put_back(&restored, edited_at).await);
-        // A good version that has not stayed says nothing about whether it helps.
+        // A good version that has not stayed says nothing about whether it helps. A message has only the first line.
         let result = match overwritten? {
             Some(path) if restored.len() == 1 => {
                 format!("{path} was restored, but has changed again; find out what writes it")
             }
-            Some(path) => format!("{path} was restored, but has changed again, so {end}: {why}"),
-            None => format!("restoring {paths} did not help, and {end}: {why}"),
+            Some(path) => format!("{path} was restored, but has changed again, so {end}.\n{why}"),
+            None => format!("it did not help, and {end}.\nAfter restoring {paths}: {why}"),
         };
-        Err(format!("{result}. {kept}").into())
+        Err(format!("{result}\n{kept}").into())
     }
 
     async fn obey_contract(&self) -> Result<(), StepError> {

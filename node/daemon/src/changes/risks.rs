@@ -8,7 +8,7 @@ use node_api::{
 };
 use node_changes::{Outlook, local_undo::record_now, risks::TestPolicy};
 use protocol::{
-    agent::risks::{is_dismissed, report_risks},
+    agent::risks::{is_dismissed, report_latest_change, report_risks},
     types::risk::Risk,
 };
 use std::time::Duration;
@@ -50,6 +50,12 @@ pub(super) async fn keep_looking(daemon: &Daemon) {
                 tracing::debug!(ticks, "looked for risks");
                 let risks = redacted(daemon, risks);
                 report_risks(&mut daemon.agent(), &risks);
+                match host.changes.timeline().await {
+                    Ok(all) => {
+                        report_latest_change(&mut daemon.agent(), all.iter().map(|it| it.at).max())
+                    }
+                    Err(why) => tracing::info!(%why, "could not read the changes of this host"),
+                }
             }
             Err(why) => tracing::info!(%why, "could not look for risks on this host"),
         }

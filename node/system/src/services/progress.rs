@@ -73,6 +73,7 @@ pub async fn observe(
         });
         let (mut look, at) = taken.await??;
         look.called.retain(is_elsewhere);
+        look.has_visitor = look.clients.iter().any(|(_, client)| is_elsewhere(client));
         look.tally = facts.services().ask(|it| it.tally_of(suspect, watch_time()));
         looks.push(look);
         since = at;

@@ -443,6 +443,7 @@ impl ScheduledCheck {
                 self.details.is_searching,
                 self.details.fails_visitors,
                 self.details.has_only_side_errors,
+                self.details.is_busy_alone,
                 self.details.is_given_up,
                 self.details.is_broken_by_change,
             ),
@@ -454,6 +455,7 @@ impl ScheduledCheck {
                 self.details.crashes,
                 self.details.leftover.clone(),
                 self.details.lacks_container,
+                self.details.lacks_manager,
                 self.details.is_confirming,
             ),
         ))

@@ -162,6 +162,7 @@ pub fn weekly_letter(context: &AgentContext, at: Timestamp) -> Letter {
         section("Ended by itself", &ended.lines()),
         section("Crashed, and was restarted by its manager", &crashed.lines()),
         section("Keeps failing", &failed.lines()),
+        section("Changed, see `hearten changes`", &changed_hosts(context, at)),
         section("Will break, see `hearten doctor`", &risks),
         advice,
     ];
@@ -179,6 +180,14 @@ fn crashes(context: &AgentContext) -> Tally {
         })
     });
     Tally(all.collect())
+}
+
+fn changed_hosts(context: &AgentContext, at: Timestamp) -> Vec<String> {
+    let changed = context.ledger.roster().running().filter(|(peer, _)| {
+        let latest = context.view.report(*peer).and_then(|it| it.details.changed_at);
+        latest.is_some_and(|it| at.since(it) < Duration::from_millis(WEEK_MILLIS))
+    });
+    changed.map(|(_, member)| member.info().name.to_string()).collect()
 }
 
 /// The unit or the container of its check.

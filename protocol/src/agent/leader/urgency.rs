@@ -9,7 +9,7 @@ use crate::{
     record::{Record, Trigger},
     types::{
         id::{Name, PeerId},
-        service_status::ServiceStatus,
+        report::CheckDetails,
         verdict::Verdict,
     },
 };
@@ -56,18 +56,17 @@ impl AgentContext {
 
     fn is_minor(&self, peer: PeerId, check: &Name) -> bool {
         let details = self.view.details(peer, check);
-        match self.ledger.check_for(peer, check).map(|it| &it.probe) {
-            Some(Probe::Site(_)) => details.has_only_side_errors,
-            Some(Probe::Container(_)) => details.status == Some(ServiceStatus::Busy),
-            // Only the check of its unit knows that it has no clients of its own.
-            Some(_) | None => {
-                !details.fails_visitors
-                    && !details.hangs
-                    && self
-                        .view
-                        .all_details(peer)
-                        .any(|(_, it)| it.is_system && it.service == details.service)
-            }
+        // One check of a service knows what the others don't.
+        let shows = |fact: fn(&CheckDetails) -> bool| {
+            self.view.all_details(peer).any(|(_, it)| it.service == details.service && fact(it))
+        };
+        let is_site =
+            self.ledger.check_for(peer, check).is_some_and(|it| matches!(it.probe, Probe::Site(_)));
+        if is_site {
+            details.has_only_side_errors || shows(|it| it.is_busy_alone)
+        } else {
+            !details.fails_visitors
+                && (shows(|it| it.is_busy_alone) || (!details.hangs && details.is_system))
         }
     }
 }

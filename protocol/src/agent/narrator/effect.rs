@@ -130,6 +130,7 @@ impl<'a> Narrator<'a> {
                 Verdict::Fail | Verdict::Warn if is_over => Condition::Failed,
                 Verdict::Fail | Verdict::Warn | Verdict::Unknown | Verdict::Pass => return None,
             },
+            Some(ServiceStatus::AnswersWrongly) if details.is_busy_alone => Condition::Frozen,
             Some(ServiceStatus::AnswersWrongly) if !is_site || details.has_page => {
                 Condition::HasErrors
             }

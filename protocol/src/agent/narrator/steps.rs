@@ -23,6 +23,7 @@ use crate::{
         incident_state::IncidentState,
         outcome::{Outcome, Part},
         refusal::Refusal,
+        service_status::ServiceStatus,
         text::printable,
         verdict::Verdict,
     },
@@ -91,6 +92,7 @@ impl Narrator<'_> {
                 Outcome::Failed if matches!(name, StepName::Start | StepName::Restart) => {
                     TriedResult::Failed(String::new())
                 }
+                Outcome::Failed if step.is_undo() => TriedResult::Failed(quote(&output)),
                 Outcome::Failed | Outcome::Declined => {
                     let lines = error_lines::lines(&output).filter(|_| self.quotes);
                     TriedResult::Failed(lines.unwrap_or_else(|| quote(&output)))
@@ -163,6 +165,7 @@ impl Narrator<'_> {
             Problem::Job { name, .. } => Some(Advice::Job(name.clone())),
             Problem::Host(HostCondition::Unreachable) => Some(Advice::Machine),
             Problem::Host(HostCondition::AgentDown) => Some(Advice::Agent),
+            _ if self.details().lacks_manager => Some(Advice::Manager(self.details().service)),
             _ if matches!(self.probe(), Some(Probe::Disk(_))) => Some(Advice::FreeSpace),
             Problem::Other(_)
             | Problem::Service { .. }
@@ -227,9 +230,13 @@ impl Narrator<'_> {
                 all.incidents().map(|it| context.ledger.roster().name(it.peer)),
             )),
         });
+        // The step that starts a container or a program restarts it if it runs.
+        let runs = matches!(self.probe(), Some(Probe::Container(_) | Probe::Program(_)))
+            && details.status.is_some_and(ServiceStatus::fails_while_it_runs);
+        let name = Some(step_name(incident, step)).filter(|it| !(runs && *it == StepName::Start));
         Question {
             request: incident.open_request().map(|it| (it.step, it.until)),
-            step: step_name(incident, step),
+            step: name.unwrap_or(StepName::Restart),
             is_undo: step.is_undo(),
             service: printable(service).into_owned(),
             is_for_backend,

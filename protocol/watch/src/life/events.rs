@@ -74,6 +74,8 @@ pub struct UnitRole {
     pub is_known: bool,
     /// An admin has written its file.
     pub is_custom: bool,
+    #[serde(default)]
+    pub is_of_package: bool,
     pub file_state: String,
     pub starts_at_boot: bool,
     /// systemd starts it again when it is needed.
@@ -81,6 +83,8 @@ pub struct UnitRole {
     pub has_port: bool,
     /// Its ports belong to sessions or containers, as those of sshd or Docker do.
     pub has_guests: bool,
+    #[serde(default)]
+    pub runs_containers: bool,
     pub program: Option<String>,
 }
 
@@ -212,7 +216,8 @@ impl ServiceHistory {
         let expected = &mut self.expected;
         expected.should_run |= !role.is_on_demand && (role.is_known || is_application);
         expected.was_up = expected.should_run || is_started_by_hand;
-        expected.is_system = !role.is_custom && (!role.has_port || role.has_guests);
+        expected.is_system = role.is_of_package && (!role.has_port || role.has_guests);
+        expected.has_no_users = role.is_of_package && !role.has_port && !role.runs_containers;
         expected.program.clone_from(&role.program);
     }
 

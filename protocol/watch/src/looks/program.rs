@@ -65,8 +65,12 @@ impl Watch {
             ProgramFinding::Awaited => {
                 Finding::starting(summary).about(&id.name, Some(ServiceStatus::Starting))
             }
-            ProgramFinding::Lost => Finding::new(Verdict::Fail, summary)
-                .about(&id.name, Some(ServiceStatus::CannotStart)),
+            ProgramFinding::Lost => {
+                let mut finding = Finding::new(Verdict::Fail, summary)
+                    .about(&id.name, Some(ServiceStatus::CannotStart));
+                finding.details.lacks_manager = true;
+                finding
+            }
             ProgramFinding::Unclear => {
                 Finding::new(Verdict::Unknown, summary).about(&id.name, None)
             }

@@ -3,7 +3,7 @@
 use super::Asker;
 use crate::{
     Finding, Watch,
-    life::{CrashLoop, End},
+    life::{CrashLoop, End, Exit},
 };
 use protocol_types::{
     health_report::{Observation, STARTING},
@@ -72,7 +72,15 @@ impl UnitStatus {
             Activating if self.is_retrying || self.is_down => Verdict::Fail,
             Activating | Reloading | Refreshing | Deactivating | Maintenance => Verdict::Warn,
         };
-        Finding::new(verdict, format!("{} is {}", self.name, self.words))
+        let words = match self.end.map(|it| it.exit).filter(|_| self.state == Failed) {
+            Some(Exit::Signal) => "has failed: a signal has ended it".to_owned(),
+            Some(Exit::Error) => "has failed: it has ended with an error".to_owned(),
+            Some(Exit::TimedOut) => "has failed: it has reached a time limit".to_owned(),
+            Some(Exit::Clean | Exit::Unknown | Exit::WithDependency { .. }) | None => {
+                format!("is {}", self.words)
+            }
+        };
+        Finding::new(verdict, format!("{} {words}", self.name))
     }
 }
 

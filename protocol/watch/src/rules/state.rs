@@ -93,6 +93,7 @@ pub(crate) struct Recent {
     pub(crate) visit: Option<(Duration, Visit)>,
     pub(crate) reach_due: Duration,
     pub(crate) is_accepted: bool,
+    pub(crate) examination: Option<crate::watch::examined::Examination>,
 }
 
 impl Recent {

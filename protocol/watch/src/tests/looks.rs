@@ -2,8 +2,8 @@
 
 use super::host::{Host, name};
 use crate::{
-    gate::{Consent, Evidence, Fact, Wish},
-    life::{ContainerRun, End, Exit, Life, Phase, Purpose, ServiceFacts, ServiceRun},
+    gate::{Consent, Evidence, Fact, Failure, Wish},
+    life::{ContainerRun, End, Exit, Life, Phase, Purpose, ServiceFacts, ServiceRun, UnitRole},
     looks::{ContainerState, ContainerStatus, Look, LostNetwork},
     *,
 };
@@ -103,30 +103,8 @@ fn stop_on_one_engine_does_not_hold_the_crash_of_its_namesake_on_another_even_af
     let (ran_for, age) = (Duration::from_secs(600), Duration::ZERO);
     let end =
         End { was_requested: Some(false), exit: Exit::Signal, ran_for, was_retried: false, age };
-    let (phase, purpose) = (Phase::Ended(end), Purpose::Permanent);
-    let step = Box::new(Step {
-        wish: Wish::Start,
-        heals: false,
-        is_for_site: false,
-        consent: Consent::None,
-        asks_first: false,
-        was_paused: false,
-        facts: ServiceFacts {
-            phase,
-            purpose,
-            is_masked: false,
-            is_disabled: false,
-            is_named: false,
-        },
-        down: None,
-        is_started_by_system: false,
-        forbids_restart: false,
-        evidence: Evidence {
-            rivals: Fact::Known(None),
-            unloaded: Fact::Known(None),
-            ..Evidence::default()
-        },
-    });
+    let mut step = Box::new(Step { wish: Wish::Start, heals: false, ..heal_of_a_silent_service() });
+    step.facts.phase = Phase::Ended(end);
     let acts = ids
         .map(|id| host.watch.handle(host.now, Input::Wished { id, step: step.clone() }).remove(0));
     let stopped = ReasonToAsk::State(life::ServiceState::Stopped);
@@ -148,4 +126,115 @@ fn site_is_only_uninstalled_if_the_settings_of_its_server_were_read() {
         host.watch.uninstalled().len()
     });
     assert_eq!(gone, [0, 1, 0]);
+}
+
+#[test]
+fn container_that_writes_a_file_is_busy_for_a_while_unless_a_visitor_waits() {
+    for (sign, has_visitors, is_busy) in [
+        (Sign::WritesFile, false, true),
+        (Sign::WritesFile, true, false),
+        (Sign::Computes, false, false),
+    ] {
+        let mut host = Host::new();
+        let (id, check) = (with_container("/docker", &mut host), name("containers:shop"));
+        let details = |host: &mut Host| {
+            host.check((check.as_str(), CheckKind::State, "shop"), ServiceStatus::AnswersWrongly);
+            if host.finding().is_none() {
+                host.explain(check.as_str(), Default::default());
+            }
+            let details = &host.finding().unwrap().details;
+            (details.is_searching, details.is_busy_alone)
+        };
+        assert_eq!(details(&mut host), (false, false));
+        let mut step = heal_of_a_silent_service();
+        host.tell(&Input::Wished { id: id.clone(), step: step.clone().into() });
+        assert_eq!(host.outputs[0], Output::Ask(Ask::Checks(vec![check.clone()])));
+        assert_eq!(details(&mut host), (true, false));
+        step.evidence.progress =
+            Fact::Known(Progress { signs: [sign].into(), has_visitors, ..Progress::default() });
+        host.tell(&Input::Wished { id, step: step.into() });
+        assert_eq!(details(&mut host), (false, is_busy));
+        host.pass(900);
+        assert_eq!(details(&mut host), (false, false));
+    }
+}
+
+/// Only its progress is not known yet.
+fn heal_of_a_silent_service() -> Step {
+    let (phase, purpose) = (Phase::Running(None), Purpose::Permanent);
+    Step {
+        wish: Wish::Restart,
+        heals: true,
+        is_for_site: false,
+        consent: Consent::None,
+        asks_first: false,
+        was_paused: false,
+        facts: ServiceFacts {
+            phase,
+            purpose,
+            is_masked: false,
+            is_disabled: false,
+            is_named: false,
+        },
+        down: None,
+        is_started_by_system: false,
+        forbids_restart: false,
+        evidence: Evidence {
+            rivals: Fact::Known(None),
+            unloaded: Fact::Known(None),
+            suspension: Fact::Known(None),
+            tenants: Fact::Known(None),
+            start_risk: Fact::Known(None),
+            failure: Fact::Known(Ok(Failure { stall: Stall::Silence, is_spent: false })),
+            ..Evidence::default()
+        },
+    }
+}
+
+#[test]
+fn crashes_of_an_outage_get_no_warning_after_it() {
+    for has_incident in [false, true] {
+        let mut host = Host::new();
+        host.incident = has_incident.then_some(host.now.wall);
+        host.check(("units:app", CheckKind::State, "app"), ServiceStatus::Serving);
+        let now = host.now;
+        host.watch.change_history(&"app".into(), now, |it| {
+            (0..3).for_each(|_| it.expected.crashes.add(now.wall));
+        });
+        // It may still become a crash loop.
+        host.check(("units:app", CheckKind::State, "app"), ServiceStatus::Serving);
+        assert!(!host.outputs.iter().any(|it| matches!(it, Output::Act(_))));
+        host.pass(120);
+        let warns = [host.incident, None].map(|incident| {
+            host.incident = incident;
+            host.check(("units:app", CheckKind::State, "app"), ServiceStatus::Serving);
+            host.outputs.iter().any(|it| matches!(it, Output::Act(Act::WarnOfCrashes { .. })))
+        });
+        assert_eq!(warns, [!has_incident, false]);
+    }
+}
+
+#[test]
+fn failing_unit_is_only_minor_if_it_is_of_a_package_and_has_no_users() {
+    for (facts, expected) in
+        [("package", true), ("", false), ("package port", false), ("package containers", false)]
+    {
+        let role = UnitRole {
+            purpose: Purpose::Permanent,
+            is_known: false,
+            is_custom: false,
+            is_of_package: facts.contains("package"),
+            file_state: "enabled".to_owned(),
+            starts_at_boot: true,
+            is_on_demand: false,
+            has_port: facts.contains("port"),
+            has_guests: true,
+            runs_containers: facts.contains("containers"),
+            program: None,
+        };
+        let mut host = Host::new();
+        host.tell(&Input::Lived { id: "app".into(), life: Life::UnitIsUp(role) });
+        host.check(("units:app", CheckKind::State, "app"), ServiceStatus::Crashed);
+        assert_eq!(host.finding().unwrap().details.is_system, expected, "{facts}");
+    }
 }

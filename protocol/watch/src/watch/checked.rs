@@ -2,12 +2,12 @@
 
 use super::Watch;
 use crate::{
-    Act, Ask, CheckKind, CheckResult, Explanation, Finding, Inquiry, Output, Searched,
-    life::CrashLoop,
+    Act, Ask, CheckKind, CheckResult, Explanation, Finding, Inquiry, Output, Searched, Target,
+    life::{CrashLoop, ServiceHistory},
     repair::{ChangeEvidence, fit_repair, fit_restart},
     results::Cause,
 };
-use protocol_changes::Basis;
+use protocol_changes::{Basis, Failure};
 use protocol_types::{
     health_report::{Observation, STARTING},
     id::Name,
@@ -26,6 +26,8 @@ const BACKEND_ASKS_WITHIN: Duration = Duration::from_secs(40);
 const RECORDED_WITHIN: Duration = Duration::from_secs(45);
 /// The results of a check show its cure within this time.
 const CURE_SHOWS_WITHIN: Duration = Duration::from_secs(120);
+/// Crashes that follow each other so closely may still turn out to be a loop, which gets an alarm.
+const LOOP_SHOWS_WITHIN: Duration = Duration::from_secs(120);
 const PORTS_MAX: usize = 8;
 
 impl Watch {
@@ -49,6 +51,13 @@ impl Watch {
     fn has_looped(&self, name: &str, now: Duration) -> bool {
         self.named(name)
             .any(|(_, it)| matches!(it.life.crash_loop(now), Some(CrashLoop::Continues { .. })))
+    }
+
+    /// Whether it is a daemon of the distribution that no client and no other service is known to need.
+    fn serves_only_its_host(&self, name: &str) -> bool {
+        let is_minor = |it: &ServiceHistory| it.expected.has_no_users && !it.is_database;
+        self.named(name).any(|(_, it)| is_minor(&it.life))
+            && self.histories().all(|(_, it)| it.expected.manager_unit.as_deref() != Some(name))
     }
 
     pub(super) fn checked(
@@ -85,6 +94,12 @@ impl Watch {
                 details.ports = files.ports.iter().copied().take(PORTS_MAX).collect();
             }
         }
+        if *verdict == Verdict::Fail {
+            self.add_examination(details, now.mono);
+            details.is_system = self.serves_only_its_host(&name);
+        } else if result.kind == CheckKind::State && result.target == Target::Engine {
+            self.forget_examination(&name);
+        }
         let latest = self.latest_of(check, now);
         latest.inquiry.take_if(|_| *verdict == Verdict::Pass);
         if !needs_cause {
@@ -107,6 +122,13 @@ impl Watch {
             .map(|(id, it)| (id.clone(), it.life.expected.crashes.count(now.wall)));
         let is_of_manager = matches!(result.kind, CheckKind::State | CheckKind::Program);
         let (id, count) = all.take_while(|_| is_of_manager).find(|it| it.1 > 0)?;
+        // Those of an outage are part of its incident.
+        if let Some(at) = result.mesh.failure_opened_at {
+            self.change_history(&id, now, |it| {
+                it.expected.crashes.forget_since(Failure::began_at(at))
+            });
+            return None;
+        }
         let (times, days) = (counted(count, "time"), Recurrence::WITHIN.as_secs() / 86_400);
         details.crashes = count.try_into().unwrap_or(u32::MAX);
         // A crash loop has its incident.
@@ -117,7 +139,8 @@ impl Watch {
             return None;
         }
         let pattern = self.change_history(&id, now, |it| {
-            (!result.mesh.is_paused && it.expected.crashes.take_report())
+            let is_due = loops || it.expected.crashes.age(now.wall) >= LOOP_SHOWS_WITHIN;
+            (!result.mesh.is_paused && is_due && it.expected.crashes.take_report())
                 .then(|| it.expected.crashes.pattern())
         });
         let text = format!(

@@ -1,6 +1,6 @@
 //! The entry of the watcher.
 
-use super::{Watch, forget_oldest};
+use super::{Watch, examined::lacks_visitors, forget_oldest};
 use crate::{CheckKind, Input, Output, ServiceId, looks::Asker, rules::clients, service};
 use protocol_types::time::Now;
 
@@ -25,7 +25,12 @@ impl Watch {
             Input::Told { incident, found } => {
                 self.is_unsaved |= self.told.explain(incident, &found, now.mono)
             }
-            Input::Wished { id, step } => outputs.push(self.decide(&id, *step, now.mono)),
+            Input::Wished { id, step } => {
+                let lacks_visitors = lacks_visitors(&step.evidence);
+                let answer = self.decide(&id, *step, now.mono);
+                outputs.extend(self.note_examination(&id, (&answer, lacks_visitors), now.mono));
+                outputs.push(answer);
+            }
             Input::Launching { has_ended: false, .. } => self.launches.0 += 1,
             Input::Launching { check, has_ended: true } => {
                 self.change_history(&ServiceId::launch(&check), now, |it| {

@@ -74,7 +74,7 @@ def bad_day(scene, one, two, three):
     put(one, "/root/own.toml", DOCUMENTS.replace("ADDRESS", one.address))
     one.run("hearten apply /root/own.toml; hearten job run backup -- true")
     scene.wait_for_checks()
-    missed = []
+    missed, scene.fleet.provider.hides_risks = [], False
     for truth, begin, cure, pattern in outages(one, two, three):
         scene.fleet.provider.notifications.clear()
         begin()

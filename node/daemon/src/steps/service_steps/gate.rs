@@ -8,7 +8,7 @@ use crate::{
 use node_changes::unloaded_edit;
 use node_system::services::{Target, healing::Running, uptime};
 use protocol::{
-    agent::service_steps::may_heal,
+    agent::{self, service_steps::may_heal},
     document::Probe,
     types::healing::{RepairClaim, RepairKind},
 };
@@ -48,7 +48,12 @@ impl Repair<'_> {
         let (facts, mut suspect) = (&host.facts, None);
         loop {
             let input = Input::Wished { id: target.id(), step: step.clone().into() };
-            let question = match facts.services().tell(input).pop() {
+            let mut outputs = facts.services().tell(input);
+            let answer = outputs.pop();
+            if let Some(Output::Ask(Ask::Checks(due))) = outputs.pop() {
+                self.daemon.agent.send(agent::Input::ChecksDue(due)).await;
+            }
+            let question = match answer {
                 Some(Output::Act(Act::Repair(wish))) => return Ok(Some(wish)),
                 Some(Output::Act(Act::Continue)) => return Ok(None),
                 Some(Output::Act(Act::Decline(reason))) => {

@@ -300,10 +300,12 @@ impl UnitService {
             purpose: self.facts.purpose,
             is_known,
             is_custom: state.is_custom(),
+            is_of_package: state.is_of_package(),
             file_state: state.unit_file_state.clone(),
             starts_at_boot: state.starts_at_boot(),
             is_on_demand: !state.triggered_by.is_empty(),
             has_port,
+            runs_containers: state.delegate,
             has_guests: state.delegate || state.spares_children(),
             program: self.program(),
         }

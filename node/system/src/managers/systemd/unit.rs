@@ -175,6 +175,11 @@ impl UnitState {
         self.fragment_path.starts_with("/etc/")
     }
 
+    /// An admin has neither written it, nor had it generated, as by Quadlet.
+    pub fn is_of_package(&self) -> bool {
+        ["/usr/lib/", "/lib/"].iter().any(|it| self.fragment_path.starts_with(it))
+    }
+
     pub fn is_missing(&self) -> bool {
         self.load_state == "not-found"
     }
