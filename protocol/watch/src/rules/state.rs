@@ -53,6 +53,13 @@ pub(crate) struct Trial {
     pub(crate) missing: BTreeSet<Shape>,
 }
 
+/// The look of the gate at a container that gives no answers.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Examination {
+    RunsUntil(Duration),
+    BusyUntil(Duration),
+}
+
 /// The latest samples. Losing this can delay a finding, but ends none.
 #[derive(Debug, Default)]
 pub(crate) struct Recent {
@@ -93,7 +100,7 @@ pub(crate) struct Recent {
     pub(crate) visit: Option<(Duration, Visit)>,
     pub(crate) reach_due: Duration,
     pub(crate) is_accepted: bool,
-    pub(crate) examination: Option<crate::watch::examined::Examination>,
+    pub(crate) examination: Option<Examination>,
 }
 
 impl Recent {

@@ -7,6 +7,7 @@ use crate::{
     Act, Ask, Output, ServiceId,
     gate::{Evidence, Fact, Question},
     reason_to_ask::{ReasonToAsk, Sign},
+    rules::state::Examination,
 };
 use protocol_types::report::CheckDetails;
 use std::time::Duration;
@@ -15,12 +16,6 @@ use std::time::Duration;
 const EXAMINED_WITHIN: Duration = Duration::from_secs(60);
 /// Later visitors are not seen, so people are woken after this time.
 const BUSY_FOR: Duration = Duration::from_secs(900);
-
-#[derive(Debug, Clone, Copy)]
-pub(crate) enum Examination {
-    RunsUntil(Duration),
-    BusyUntil(Duration),
-}
 
 pub(super) const fn lacks_visitors(evidence: &Evidence) -> bool {
     matches!(&evidence.progress, Fact::Known(progress) if !progress.has_visitors)

@@ -1,7 +1,7 @@
 //! The watcher of one host.
 
 mod checked;
-pub(crate) mod examined;
+mod examined;
 mod handle;
 mod queries;
 mod sampled;
