@@ -16,8 +16,15 @@ const OF_VISITORS: [&str; 7] = [
 ];
 
 /// These follow the real error. nginx names its main file in the first one, whichever file is wrong.
-const CONSEQUENCES: [&str; 5] =
-    [" test failed", "Can't open PID file", "Failed at step ", "Aborting", "initialization failed"];
+/// Caddy writes the last one when a client, such as our own probe, gives up.
+const CONSEQUENCES: [&str; 6] = [
+    " test failed",
+    "Can't open PID file",
+    "Failed at step ",
+    "Aborting",
+    "initialization failed",
+    "aborting with incomplete response",
+];
 
 /// Whether it is no error, whichever words it has: its level says so, or it is a frame of a stack trace.
 pub(crate) fn is_no_error(line: &str) -> bool {
@@ -53,13 +60,15 @@ pub fn cleaned(line: &str) -> String {
     NOISE.replace_all(line, " ").split_whitespace().collect::<Vec<_>>().join(" ").replace(" ,", ",")
 }
 
-/// A cleaned line as a part of a sentence: without its last mark, and without a time or a server's introduction at its start.
+/// A cleaned line as a part of a sentence: without its last mark, a time at its start, and nginx's words around an error of PHP.
 pub(crate) fn as_quote(line: &str) -> &str {
     static START: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(r#"^(?:\[?[0-9]{10}(?:\.[0-9]+)?\]?:? |[a-z]+=(?:" ")? |.*?PHP message: )"#)
             .expect("the tests use it")
     });
-    line[START.find(line).map_or(0, |it| it.end())..].trim_end_matches(['.', ':'])
+    let rest = &line[START.find(line).map_or(0, |it| it.end())..];
+    let of_php = rest.split_once("\" while reading ").filter(|_| line.contains("PHP message: "));
+    of_php.map_or(rest, |(error, _)| error).trim_end_matches(['.', ':'])
 }
 
 /// The same line with other counters or IDs is no news. Ports are.
@@ -135,7 +144,7 @@ mod tests {
         for (line, quote) in [
             ("1799150777: Error: Permission denied.", "Error: Permission denied"),
             (
-                r#"[error] FastCGI sent in stderr: "PHP message: PHP Fatal error: x"#,
+                r#"[error] FastCGI sent in stderr: "PHP message: PHP Fatal error: x" while reading a"#,
                 "PHP Fatal error: x",
             ),
             ("ts=2027-01-05T10:00:00.123Z level=error msg=full", "level=error msg=full"),

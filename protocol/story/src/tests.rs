@@ -97,7 +97,7 @@ fn alarm_about_errors_quotes_the_log_of_their_unit() {
 #[test]
 fn tight_message_gives_up_earlier_outages_and_folders_before_the_error() {
     let earlier = Remark::Earlier(EarlierOutages { count: 1, cure: None });
-    let error = "Fatal error: Uncaught Error: Call to undefined function woocommerce_addd_gateway_filter() in";
+    let error = "PHP Fatal error: Uncaught Error in the checkout: Call to undefined function woocommerce_addd_gateway_filter() in";
     for (line, shown, has_remark) in [
         (
             format!(
