@@ -15,7 +15,7 @@ const ROUNDS_MIN: usize = 200;
 const SHOWN_CHARACTERS: usize = 200;
 
 /// The length of `wrong.txt`. Lower it with each line that you remove, and never raise it.
-const WRONG_MAX: usize = 35;
+const WRONG_MAX: usize = 33;
 
 #[derive(Deserialize)]
 struct Round {
