@@ -217,7 +217,7 @@ impl ServiceHistory {
         expected.should_run |= !role.is_on_demand && (role.is_known || is_application);
         expected.was_up = expected.should_run || is_started_by_hand;
         expected.is_system = role.is_of_package && (!role.has_port || role.has_guests);
-        expected.has_no_users = role.is_of_package && !role.has_port && !role.runs_containers;
+        expected.had_users |= role.has_port || role.runs_containers;
         expected.program.clone_from(&role.program);
     }
 

@@ -19,8 +19,8 @@ pub struct Expectations {
     pub has_failed_job: bool,
     /// It comes from a package, and has no port except for sessions or containers.
     pub is_system: bool,
-    /// The same without any port, and without containers.
-    pub has_no_users: bool,
+    /// It has had a port or containers. A run that fails at once has neither.
+    pub had_users: bool,
     /// The crashes after which its manager has restarted it.
     pub crashes: Recurrence,
     /// The file that its unit starts. If that is gone, the service was uninstalled.

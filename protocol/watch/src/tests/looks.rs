@@ -233,7 +233,10 @@ fn failing_unit_is_only_minor_if_it_is_of_a_package_and_has_no_users() {
             program: None,
         };
         let mut host = Host::new();
-        host.tell(&Input::Lived { id: "app".into(), life: Life::UnitIsUp(role) });
+        // Its last run has ended before it could listen.
+        for role in [role.clone(), UnitRole { has_port: false, ..role }] {
+            host.tell(&Input::Lived { id: "app".into(), life: Life::UnitIsUp(role) });
+        }
         host.check(("units:app", CheckKind::State, "app"), ServiceStatus::Crashed);
         assert_eq!(host.finding().unwrap().details.is_system, expected, "{facts}");
     }

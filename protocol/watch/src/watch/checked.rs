@@ -55,7 +55,9 @@ impl Watch {
 
     /// Whether it is a daemon of the distribution that no client and no other service is known to need.
     fn serves_only_its_host(&self, name: &str) -> bool {
-        let is_minor = |it: &ServiceHistory| it.expected.has_no_users && !it.is_database;
+        let is_minor = |it: &ServiceHistory| {
+            it.expected.is_system && !it.expected.had_users && !it.is_database
+        };
         self.named(name).any(|(_, it)| is_minor(&it.life))
             && self.histories().all(|(_, it)| it.expected.manager_unit.as_deref() != Some(name))
     }
