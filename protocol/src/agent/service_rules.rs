@@ -23,7 +23,7 @@ use std::time::Duration;
 const RECOVERED_FOR: Duration = Duration::from_secs(5);
 
 impl AgentContext {
-    /// What the affected host has reported about the check of an incident. Only the mesh knows which hosts are silent.
+    /// Returns the details that the affected host has reported, and adds a silent server that the service uses.
     pub(super) fn details_of(&self, incident: &Incident) -> CheckDetails {
         let check = incident.trigger.check();
         let mut details =

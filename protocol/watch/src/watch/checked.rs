@@ -124,7 +124,7 @@ impl Watch {
             .map(|(id, it)| (id.clone(), it.life.expected.crashes.count(now.wall)));
         let is_of_manager = matches!(result.kind, CheckKind::State | CheckKind::Program);
         let (id, count) = all.take_while(|_| is_of_manager).find(|it| it.1 > 0)?;
-        // Those of an outage are part of its incident.
+        // The incident of an outage already reports its crashes.
         if let Some(at) = result.mesh.failure_opened_at {
             self.change_history(&id, now, |it| {
                 it.expected.crashes.forget_since(Failure::began_at(at))

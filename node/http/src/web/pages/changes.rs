@@ -11,7 +11,7 @@ use std::cmp::Reverse;
 
 const ENTRIES_MAX: usize = 16;
 
-/// Of the host whose page it is on, newest first.
+/// Shows one host, newest first.
 pub(super) fn timeline(view: &View<'_>) -> Markup {
     let surveys = &view.from_hosts.surveys;
     let events = surveys.values().flat_map(|it| &it.changes);
