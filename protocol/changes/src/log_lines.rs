@@ -38,13 +38,13 @@ pub(crate) fn is_no_error(line: &str) -> bool {
 /// Without times and process IDs, and without the fields that visitors choose.
 pub fn cleaned(line: &str) -> String {
     static NOISE: LazyLock<Regex> = LazyLock::new(|| {
-        let time = r"[0-9]{4}[-/][0-9]{2}[-/][0-9]{2}[ T] ?[0-9]{1,2}:[0-9:.,]+(?:Z|[+-][0-9:]+| [A-Z]{3,4} )?";
+        let time = r"[0-9]{4}[-/][0-9]{2}[-/][0-9]{2}[ T] ?[0-9]{1,2}:[0-9:.,]+(?:Z|[+-][0-9:]+| [+-][0-9]{4}| [A-Z]{3,4} )?";
         let apache = r"\[[A-Z][a-z]{2} [A-Z][a-z]{2} [0-9: .]+\]|\[(?:pid|client) [^\]]*\]";
         let php = r"\[[0-9]{2}-[A-Z][a-z]{2}-[0-9: ]+\]";
         let redis = r"^[0-9]+:[A-Z] [0-9]{2} [A-Z][a-z]{2} [0-9: .]+[#*-]";
         let nginx = r#"[0-9]+#[0-9]+:(?: \*[0-9]+)?|, (?:client|server): [^,]*|, (?:request|host|referrer): "[^"]*""#;
         Regex::new(&format!(
-            r"{time}|{php}|{apache}|{redis}|{nginx}|\[[0-9]+\]|^[^ ]+\.service: |\([0-9]+\) :"
+            r#"\[{time}\]|^[a-z]+="?{time}"?|{time}|{php}|{apache}|{redis}|{nginx}|\[[0-9]+\]|^[^ ]+\.service: |\([0-9]+\) :"#
         ))
         .expect("the tests use it")
     });
@@ -63,7 +63,7 @@ pub fn cleaned(line: &str) -> String {
 /// A cleaned line as a part of a sentence: without its last mark, a time at its start, and nginx's words around an error of PHP.
 pub(crate) fn as_quote(line: &str) -> &str {
     static START: LazyLock<Regex> = LazyLock::new(|| {
-        Regex::new(r#"^(?:\[?[0-9]{10}(?:\.[0-9]+)?\]?:? |[a-z]+=(?:" ")? |.*?PHP message: )"#)
+        Regex::new(r#"^(?:\[?[0-9]{10}(?:\.[0-9]+)?\]?:? |.*?PHP message: )"#)
             .expect("the tests use it")
     });
     let rest = &line[START.find(line).map_or(0, |it| it.end())..];
@@ -150,6 +150,7 @@ mod tests {
             ("ts=2027-01-05T10:00:00.123Z level=error msg=full", "level=error msg=full"),
             ("time=\"2027-01-05T10:00:00Z\" level=error msg=full", "level=error msg=full"),
             ("Syntax error on line 5 of /etc/a.conf:", "Syntax error on line 5 of /etc/a.conf"),
+            ("[2027-01-05 10:00:00 +0000] [7] [ERROR] No worker", "[ERROR] No worker"),
             ("404 errors for order 1799150777", "404 errors for order 1799150777"),
             ("level=error msg=full", "level=error msg=full"),
         ] {

@@ -177,7 +177,9 @@ pub fn quote(log: &str, is_down: bool, is_new: &dyn Fn(&str) -> bool) -> Option<
         // A running service logs one error for each request, so its earlier lines are no context.
         all.iter().rfind(|it| it.is_error()).map(|it| it.text.clone())
     };
-    let warning = || all.iter().rfind(|it| it.kind == Kind::Warning).map(|it| it.text.clone());
+    // A program that went on after a warning has not ended because of it.
+    let last = &all[if is_down { all.len().saturating_sub(GAP_MAX + 1) } else { 0 }..];
+    let warning = || last.iter().rfind(|it| it.kind == Kind::Warning).map(|it| it.text.clone());
     // A server repeats its advice at each start.
     let text = error.or_else(|| warning().filter(|it| is_down || !it.starts_with("WARNING ")))?;
     Some(without_passwords(&text))
@@ -192,6 +194,14 @@ pub fn last_words(log: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn warning_is_only_quoted_among_the_last_words() {
+        let warning = "WARNING Memory overcommit is off, so a save can fail";
+        let went_on = format!("{warning}\n{}", "loading a part of the data\n".repeat(8));
+        assert_eq!(quote(warning, true, &|_| true).as_deref(), Some(warning));
+        assert_eq!(quote(&went_on, true, &|_| true), None);
+    }
 
     #[test]
     fn quote_has_the_place_of_an_error_in_the_syntax() {
