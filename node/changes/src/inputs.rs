@@ -31,6 +31,8 @@ struct Involved {
     name: String,
     down_since: Option<Timestamp>,
     loaded_at: Timestamp,
+    #[serde(default)]
+    has_rejected_reload: bool,
     logged: LogText,
     #[serde(default)]
     starts: Vec<Timestamp>,
@@ -122,6 +124,7 @@ pub(super) fn record(check: &str, failure: &Failure, mut logs: BTreeMap<String, 
         name: one.name.clone(),
         down_since: one.down_since,
         loaded_at: one.loaded_at,
+        has_rejected_reload: one.has_rejected_reload,
         logged: logs.remove(&one.name).unwrap_or_default(),
         starts: one.starts.clone(),
         orders: one.orders.clone(),
@@ -207,7 +210,9 @@ mod replay {
         /// Returns the findings, and the alarm about them.
         pub(crate) fn replay(&self) -> (Findings, String) {
             let now = |one: &Involved| {
-                let Involved { name, down_since, loaded_at, logged, starts, orders, waiting } = one;
+                let Involved {
+                    name, down_since, loaded_at, logged, starts, orders, waiting, ..
+                } = one;
                 let (starts, orders, waiting) = (starts.clone(), orders.clone(), waiting.clone());
                 let (lines, quote) = logged.new_lines(&self.summary, down_since.is_some());
                 let (name, down_since, loaded_at) = (name.clone(), *down_since, *loaded_at);
@@ -215,6 +220,7 @@ mod replay {
                     name,
                     down_since,
                     loaded_at,
+                    has_rejected_reload: one.has_rejected_reload,
                     lines,
                     quote,
                     given: Vec::new(),

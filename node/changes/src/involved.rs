@@ -34,6 +34,7 @@ struct Managed {
     loaded_for: Duration,
     /// A signal has ended a run that had come up, and no start has followed. So it has loaded no later change.
     was_killed: bool,
+    has_rejected_reload: bool,
     members: Option<Members>,
     /// The process that writes the logs of a program.
     manager: Option<i32>,
@@ -96,6 +97,7 @@ impl Investigation {
             down_for: is_down.then_some(loaded_for),
             loaded_for: if was_killed { good_for } else { loaded_for },
             was_killed,
+            has_rejected_reload: !is_down && state.has_failed_reload(),
             members: Some(if has_guests {
                 Members::One(state.main_pid)
             } else {
@@ -142,7 +144,7 @@ impl Investigation {
             members,
             manager: Some(found.manager.pid),
             logged,
-            stopped: None,
+            ..Managed::default()
         })
     }
 
@@ -173,9 +175,9 @@ impl Investigation {
                 && was_killed(end),
             loaded_for: started,
             members: (!is_down).then_some(Members::Container(container.details.state.pid)),
-            manager: None,
             logged: logs::of_container(&container, self.log_times(service, is_down)).await,
             stopped: was_stopped.then(|| uptime().saturating_sub(finished)),
+            ..Managed::default()
         })
     }
 
@@ -189,8 +191,16 @@ impl Investigation {
         } else {
             (self.of_container(facts, name, &service).await, service.manager.as_deref())
         };
-        let Managed { down_for, loaded_for, was_killed, members, manager, mut logged, stopped } =
-            managed?;
+        let Managed {
+            down_for,
+            loaded_for,
+            was_killed,
+            has_rejected_reload,
+            members,
+            manager,
+            mut logged,
+            stopped,
+        } = managed?;
         let job = match stopped {
             Some(at) if self.symptom.service.as_deref() != Some(name) => {
                 stopping_job(facts, name, at).await
@@ -240,6 +250,7 @@ impl Investigation {
             name,
             down_since,
             loaded_at,
+            has_rejected_reload,
             lines,
             quote,
             starts,

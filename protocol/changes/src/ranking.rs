@@ -36,6 +36,8 @@ pub struct ServiceNow {
     pub down_since: Option<Timestamp>,
     /// Its latest start or reload, or the attempt at one.
     pub loaded_at: Timestamp,
+    /// It runs with its earlier settings, because its latest reload has failed.
+    pub has_rejected_reload: bool,
     /// Its new lines, and the part of them that says most.
     pub lines: Vec<String>,
     pub quote: Option<String>,

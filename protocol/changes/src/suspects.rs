@@ -374,7 +374,10 @@ impl Failure<'_> {
                 word: None,
             },
         };
-        let Naming { link, has_path, word } = naming;
+        let Naming { mut link, has_path, word } = naming;
+        if link < Link::InError && owner.is_some_and(|it| self.has_rejected(it, &change)) {
+            link = Link::Unproven;
+        }
         let counts = link > Link::Unproven || self.failed_at.since(change.at) < UNNAMED_WITHIN;
         counts.then_some(Ranked {
             change,
@@ -385,6 +388,15 @@ impl Failure<'_> {
             has_path,
             has_worked,
         })
+    }
+
+    /// Whether the service has refused to load it, and has logged another error since.
+    fn has_rejected(&self, (place, service): (usize, &Service), change: &Change) -> bool {
+        let now = &self.involved[place];
+        let is_setting = change.subject.path().is_some_and(|it| !service.only_accesses(it))
+            && !self.is_served(&change.subject);
+        let tries = now.starts.iter().chain(&now.orders).filter(|at| **at >= change.at).count();
+        now.has_rejected_reload && now.quote.is_some() && is_setting && tries <= 1
     }
 
     fn link_by_time(

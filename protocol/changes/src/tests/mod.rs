@@ -310,6 +310,24 @@ fn change_without_an_error_only_leads_and_is_undone_if_it_was_loaded() {
 }
 
 #[test]
+fn edit_whose_reload_has_failed_is_not_blamed_for_a_later_error() {
+    let refusal = format!("[emerg] unknown directive \"retrn\" in {SITE}:2");
+    for (is_rejected, last, undone) in [
+        (true, "[error] no live upstreams", vec![]),
+        (true, &refusal, vec![SITE]),
+        (false, "[error] no live upstreams", vec![SITE]),
+    ] {
+        let mut server = Server::new();
+        server.write(SITE, "listen 80;\nretrn 503;", 9_990);
+        server.involved[0].loaded_at = at(10_001);
+        server.involved[0].has_rejected_reload = is_rejected;
+        server.logs(0, &refusal);
+        server.logs(0, last);
+        assert_eq!(server.undone(), undone, "{last}");
+    }
+}
+
+#[test]
 fn edit_that_waited_for_days_is_not_the_good_version_but_one_that_has_served_is() {
     for (was_loaded, good) in [(false, "gzip off;"), (true, "gzip on;")] {
         let mut server = Server::new();
