@@ -245,6 +245,23 @@ fn restart_of_the_agent_gives_no_second_question_but_hides_no_failure() {
 }
 
 #[test]
+fn second_question_about_one_change_stays_unasked_while_the_host_has_forgotten_that_change() {
+    let mut driver = mesh(DOCUMENTS, Effect::Fails);
+    for check in [APP, SITE] {
+        let details = set(&mut driver, check, CannotStart);
+        (details.can_undo, details.outage) = (true, None);
+        details.shared_cause = Some(SharedCause::Service("app".to_owned()));
+        driver.pass(40_000);
+    }
+    assert_eq!(counts(&driver), [2, 1, 0], "{}", driver.history());
+    set(&mut driver, SITE, CannotStart).outage = None;
+    driver.pass(30_000);
+    assert_eq!(counts(&driver), [2, 1, 0], "{}", driver.history());
+    driver.pass(600_000);
+    assert_eq!(counts(&driver)[1], 2, "{}", driver.history());
+}
+
+#[test]
 fn question_about_a_restart_does_not_offer_an_undo() {
     for (can_undo, step) in [(true, "Restore /a?"), (false, "Start units:app?")] {
         let mut driver = mesh(DOCUMENTS, Effect::Fails);
@@ -324,7 +341,7 @@ fn service_of_the_system_only_wakes_people_if_a_site_fails_with_it_or_a_document
         [(DOCUMENTS, false, "info"), (DOCUMENTS, true, "critical"), (&declared, false, "critical")]
     {
         let mut driver = mesh(documents, Effect::Fails);
-        set(&mut driver, APP, CannotStart).is_system = true;
+        set(&mut driver, APP, CannotStart).serves_only_its_host = true;
         if has_site {
             set(&mut driver, SITE, AnswersWrongly);
         }

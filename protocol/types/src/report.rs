@@ -67,8 +67,7 @@ numbered! {
         28 => lacks_container: bool, since Healing;
         /// The project of Compose to which its container belongs.
         29 => project: String, since ServicePages;
-        /// It is a unit of a package, and serves no clients of its own over the network. While it fails, this also
-        /// says that it runs no containers, sessions or programs.
+        /// It is a unit of a package, and serves no clients of its own over the network.
         30 => is_system: bool, since ServicePages;
         /// The latest probe has failed, but the verdict doesn't say so yet.
         31 => is_confirming: bool, since OneVerdict;
@@ -78,6 +77,8 @@ numbered! {
         33 => is_busy_alone: bool, since Stories;
         /// The manager of the program doesn't run, so no step could start it.
         34 => lacks_manager: bool, since Stories;
+        /// It fails, but is a part of the system that no client and no other service is known to need.
+        35 => serves_only_its_host: bool, since Stories;
     }
 }
 

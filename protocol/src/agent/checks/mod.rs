@@ -446,6 +446,7 @@ impl ScheduledCheck {
                 self.details.is_busy_alone,
                 self.details.is_given_up,
                 self.details.is_broken_by_change,
+                self.details.serves_only_its_host,
             ),
             (
                 self.details.restart_of.clone(),

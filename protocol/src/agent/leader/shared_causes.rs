@@ -42,11 +42,13 @@ impl AgentContext {
                 one.notices.iter().filter(|it| it.notifier == notice.notifier && it.news.is_call());
             calls.next().is_some_and(|first| first.number == notice.number)
         };
-        let CheckDetails { shared_cause: cause, server, .. } = self.details_of(incident);
+        let CheckDetails { shared_cause: cause, server, can_undo, .. } = self.details_of(incident);
+        // After a boot, the host has to find its change again. Until then, the question could not show it.
+        let lacks_change = incident.asks_for_undo() && !can_undo;
         if notice.news == NotificationKind::Called && self.may_be_repaired_otherwise(incident, at) {
             return true;
         }
-        if (cause.is_none() && server.is_none()) || !is_first(incident, notice) {
+        if (cause.is_none() && server.is_none() && !lacks_change) || !is_first(incident, notice) {
             return false;
         }
         // A question must not hide behind a message that offers nothing. On a full disk, no step can help.
@@ -82,6 +84,7 @@ impl AgentContext {
         let same = self.ledger.open_incidents().filter(|other| {
             let has_cause = if other.peer == incident.peer {
                 is_missed_stop(other)
+                    || lacks_change
                     || (cause.is_some()
                         && self.details_of(other).shared_cause == cause
                         && !self.is_one_outage(incident, other))

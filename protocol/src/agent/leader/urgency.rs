@@ -66,7 +66,8 @@ impl AgentContext {
             details.has_only_side_errors || shows(|it| it.is_busy_alone)
         } else {
             !details.fails_visitors
-                && (shows(|it| it.is_busy_alone) || (!details.hangs && details.is_system))
+                && (shows(|it| it.is_busy_alone)
+                    || (!details.hangs && details.serves_only_its_host))
         }
     }
 }

@@ -97,7 +97,8 @@ impl Narrator<'_> {
     fn elsewhere(self) -> Elsewhere {
         let details = self.details();
         // Each host has its own cron.
-        let is_replica = !details.service.is_empty() && !details.is_system;
+        let is_replica =
+            !details.service.is_empty() && !details.is_system && !details.serves_only_its_host;
         let Some(check) = self.incident.trigger.check().filter(|_| is_replica) else {
             return Elsewhere::Unknown;
         };

@@ -238,6 +238,6 @@ fn failing_unit_is_only_minor_if_it_is_of_a_package_and_has_no_users() {
             host.tell(&Input::Lived { id: "app".into(), life: Life::UnitIsUp(role) });
         }
         host.check(("units:app", CheckKind::State, "app"), ServiceStatus::Crashed);
-        assert_eq!(host.finding().unwrap().details.is_system, expected, "{facts}");
+        assert_eq!(host.finding().unwrap().details.serves_only_its_host, expected, "{facts}");
     }
 }

@@ -98,7 +98,7 @@ impl Watch {
         }
         if *verdict == Verdict::Fail {
             self.add_examination(details, now.mono);
-            details.is_system = self.serves_only_its_host(&name);
+            details.serves_only_its_host = self.serves_only_its_host(&name);
         } else if result.kind == CheckKind::State && result.target == Target::Engine {
             self.forget_examination(&name);
         }
