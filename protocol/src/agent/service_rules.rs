@@ -8,7 +8,7 @@ use crate::{
     document::Step,
     ledger::incident::Incident,
     types::{
-        id::PeerId,
+        id::{Name, PeerId},
         refusal::Refusal,
         report::{CheckDetails, Server},
         service_status::ServiceStatus,
@@ -23,22 +23,25 @@ use std::time::Duration;
 const RECOVERED_FOR: Duration = Duration::from_secs(5);
 
 impl AgentContext {
-    /// Returns the details that the affected host has reported, and adds a silent server that the service uses.
     pub(super) fn details_of(&self, incident: &Incident) -> CheckDetails {
         let check = incident.trigger.check();
-        let mut details =
-            check.map(|check| self.view.details(incident.peer, check)).unwrap_or_default();
+        check.map(|check| self.details_with_server(incident.peer, check)).unwrap_or_default()
+    }
+
+    /// Returns the details that the host has reported, and adds a lost server that the service uses.
+    pub(super) fn details_with_server(&self, peer: PeerId, check: &Name) -> CheckDetails {
+        let mut details = self.view.details(peer, check);
         let is_unexplained = details.status.is_some_and(ServiceStatus::fails_while_it_runs)
             && details.server.is_none()
             && !details.can_undo;
-        if is_unexplained && let Some(server) = self.silent_server_of(incident.peer, &details) {
+        if is_unexplained && let Some(server) = self.lost_server_of(peer, &details) {
             (details.server, details.restart_of) = (Some(server), String::new());
         }
         details
     }
 
-    /// A client only waits for a server that has lost its power, and logs nothing.
-    fn silent_server_of(&self, peer: PeerId, details: &CheckDetails) -> Option<Server> {
+    /// A client may only wait for its server, or log an error that doesn't name it.
+    fn lost_server_of(&self, peer: PeerId, details: &CheckDetails) -> Option<Server> {
         let own = self.view.all_details(peer).filter(|(_, it)| {
             !it.service.is_empty() && [&details.service, &details.restart_of].contains(&&it.service)
         });
@@ -48,7 +51,16 @@ impl AgentContext {
                     && self.is_host(it.peer, &server.host)
             })
         };
-        own.flat_map(|(_, it)| &it.used_servers).find(is_gone).cloned()
+        let is_stopped = |server: &&Server| {
+            let mut others = self.view.failing_peers().map(|(other, ..)| other);
+            let host = others.find(|it| *it != peer && self.is_host(*it, &server.host));
+            host.zip(server.port).is_some_and(|(host, port)| {
+                self.view
+                    .all_details(host)
+                    .any(|(_, it)| it.is_stopped() && it.ports.contains(&port))
+            })
+        };
+        own.flat_map(|(_, it)| &it.used_servers).find(|it| is_gone(it) || is_stopped(it)).cloned()
     }
 
     /// The worker asks this right before a step, because the stop may be newer than the assignment.

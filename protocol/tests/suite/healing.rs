@@ -304,6 +304,17 @@ fn assert_only_question(mut driver: Driver, question: &str) {
 }
 
 #[test]
+fn stopped_server_gets_the_question_if_the_error_of_its_client_does_not_name_it() {
+    for (port, question) in
+        [(Some(5432), "Start db?"), (Some(6379), "Restart app?"), (None, "Restart app?")]
+    {
+        let mut driver = with_stopped_database(3);
+        fail(&mut driver, 2).used_servers = [Server { host: "web-3".to_owned(), port }].into();
+        assert_only_question(driver, question);
+    }
+}
+
+#[test]
 fn stopped_server_gets_the_question_if_a_client_on_another_host_fails() {
     for (port, question) in [(5432, "Start db?"), (6379, "Restart app?")] {
         let mut driver = with_stopped_database(3);

@@ -65,6 +65,6 @@ impl AgentContext {
     fn failures_on(&self, peer: PeerId) -> impl Iterator<Item = CheckDetails> {
         let checks = self.view.report(peer).into_iter().flat_map(|report| &report.checks);
         let failing = checks.filter(|(_, state)| state.verdict == Verdict::Fail);
-        failing.map(move |(check, _)| self.view.details(peer, check))
+        failing.map(move |(check, _)| self.details_with_server(peer, check))
     }
 }
