@@ -90,6 +90,8 @@ pub enum Advice {
     Notifier(String),
     /// With the name of the program whose manager doesn't run.
     Manager(String),
+    /// With the name of a check that no runbook covers.
+    Check(String),
 }
 
 impl Advice {
@@ -97,6 +99,9 @@ impl Advice {
         match self {
             Self::Service(name) if is_plain(name) => {
                 return format!("For its state and its log: `hearten status {name}`");
+            }
+            Self::Check(name) if is_plain(name) => {
+                return format!("Hearten has no repair for this. For its results: `hearten check show {name}`");
             }
             Self::Job(name) if is_plain(name) => {
                 return format!("For its last runs: `hearten job show {name}`");
@@ -116,7 +121,7 @@ impl Advice {
                 );
             }
             Self::Notifier(name) => return format!("To try it: `hearten notifier test {name}`"),
-            Self::NoRepair | Self::Service(_) | Self::Job(_) => "Hearten has no repair for this",
+            Self::NoRepair | Self::Service(_) | Self::Job(_) | Self::Check(_) => "Hearten has no repair for this",
             Self::Manager(_) => "Start that manager, because Hearten can't",
             Self::NoStepLeft => "No step is left",
             Self::Unclear => "Nothing is repaired without a clear result",

@@ -49,7 +49,7 @@ fn failing_check_causes_one_notification_and_another_at_recovery() {
     assert_eq!(told(&driver), once("ops"));
     assert_eq!(state(&driver), Some(IncidentState::HandedOver));
     let text = messages(&driver).remove(0).text;
-    let words = "web-2: check \"web\" fails.\nas it is.\nHearten has no repair for this. (INC-";
+    let words = "web-2: check \"web\" fails.\nas it is.\nHearten has no repair for this. For its results: `hearten check show web`. (INC-";
     assert!(text.starts_with(words), "{text}");
     let waits = waits_for(&driver);
     assert!(

@@ -146,10 +146,9 @@ impl Alert {
     /// The alert's name and summary for people.
     pub fn in_words(&self) -> String {
         let name = self.labels.get("alertname").map_or("an alert", String::as_str);
-        let since = self.starts_at;
         match self.summary.as_str() {
-            "" => format!("{name} has been active since {since}"),
-            summary => format!("{name} has been active since {since}: {summary}"),
+            "" => format!("{name} is active"),
+            summary => format!("{name} is active: {summary}"),
         }
     }
 }

@@ -59,6 +59,9 @@ impl Timestamp {
 
 impl fmt::Display for Timestamp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(time) = crate::clock_times::on_present_clock(*self) {
+            return f.pad(&time);
+        }
         let moment =
             i64::try_from(self.0).ok().and_then(|m| jiff::Timestamp::from_millisecond(m).ok());
         match moment {

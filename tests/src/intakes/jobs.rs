@@ -179,7 +179,7 @@ fn look_for_late_ones(fixture: &mut Fixture) {
             check: protocol::types::id::Name::parse("jobs").expect("a name"),
             job: job.name.clone(),
             since: trouble.since,
-            summary: job.notification_text(fixture.now, "http://127.0.0.1:4328"),
+            summary: job.notification_text(fixture.now, "http://127.0.0.1:4328", "UTC"),
         })
     };
     let signals: Vec<Trigger> = fixture
@@ -201,7 +201,7 @@ fn can_be_described(job: &Job, now: Timestamp) {
     let asked = pacehb::format::asked(Some("api_key=key")).expect("it has a key");
     for at in [now, now.plus(Duration::from_secs(86_400)), Timestamp::from_millis(u64::MAX)] {
         assert!(!job.in_words(at).is_empty());
-        assert!(job.notification_text(at, "here").len() < 64 << 10);
+        assert!(job.notification_text(at, "here", "UTC").len() < 64 << 10);
         let due = Due::read(&job.pace.schedule).expect("a schedule that was taken");
         let deadline = job.deadline(&due).map(|deadline| deadline.at);
         assert_eq!(pacehb::format::listed(job, &asked, deadline, at).is_some(), job.feed.is_some());

@@ -2,6 +2,7 @@
 
 use super::{Job, Learned, TroubleKind};
 use protocol_types::{
+    clock_times::on_clock,
     job::Schedule,
     time::{Timestamp, format_span},
 };
@@ -9,10 +10,10 @@ use std::time::Duration;
 
 impl Job {
     /// The message about the job's problem: its own text with GoTel's placeholders filled in, or a
-    /// default text. `server` is the address of the host that sends the message.
-    pub fn notification_text(&self, at: Timestamp, server: &str) -> String {
+    /// default text. `server` is the address of the host that sends the message, and `zone` is its time zone.
+    pub fn notification_text(&self, at: Timestamp, server: &str, zone: &str) -> String {
         if self.text.is_empty() || self.has_no_next_run() {
-            return self.in_words(at);
+            return on_clock(at, zone, || self.in_words(at));
         }
         let mut facts = self.facts(at);
         facts.push(("srv", server.to_owned()));

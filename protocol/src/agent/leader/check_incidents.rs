@@ -116,8 +116,7 @@ impl AgentContext {
         if state.muted_by.is_some() {
             let (cause, since) = self.unrepaired_cause(member, report, state)?;
             let is_due = state.verdict == Verdict::Fail && lasts(since) && lasts(state.since);
-            let summary =
-                format!("it depends on check \"{cause}\", which has been failing since {since}");
+            let summary = format!("it depends on check \"{cause}\", which keeps failing");
             return unclear(state.since, summary).filter(|_| is_due);
         }
         if state.flapping {

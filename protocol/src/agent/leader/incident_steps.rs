@@ -314,7 +314,7 @@ fn ask(incident: &Incident, at: Timestamp) -> Option<Record> {
     let (id, step) = (incident.id, incident.next_step_index);
     match incident.asked.filter(|asked| asked.step == step) {
         Some(asked) if at > asked.until => {
-            let reason = format!("step {} was not approved before {}", step + 1, asked.until);
+            let reason = format!("step {} was not approved in time", step + 1);
             Some(Record::HandedOver { incident: id, reason })
         }
         Some(asked) if incident.has_earlier_question() => {

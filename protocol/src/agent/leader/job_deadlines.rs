@@ -221,7 +221,7 @@ fn open_jobs(
                 check: check.name.clone(),
                 job: job.name.clone(),
                 since: trouble.since,
-                summary: job.notification_text(at, &server),
+                summary: job.notification_text(at, &server, context.time_zone()),
             };
             found.push((peer, check.name.clone(), job.id, trigger));
         }

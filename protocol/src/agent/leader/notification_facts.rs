@@ -67,7 +67,6 @@ impl AgentContext {
     ) -> Option<Notification> {
         let mesh = self.ledger.mesh()?.name().clone();
         let Content { number, news, about, problem, title, text, lines, explain } = content;
-        let [title, text] = [title, text].map(|it| self.with_clock_times(&it, at));
         let (host, seconds) = (self.info.name.to_string(), at.millis() / 1_000);
         let (verdict, state) = if news.is_call() { ("fail", "CRITICAL") } else { ("pass", "OK") };
         let mut facts: Facts = [

@@ -91,7 +91,7 @@ pub(super) fn await_host(
     let is_back = roster.is_running(target) && suspicions.is_heard(context, target);
     let has_waited = matches!(incident.held, Some(Refusal::AwaitingHost { .. }));
     if !is_back && at >= until {
-        let reason = format!("{host} was replaced, but no agent has started there by {until}");
+        let reason = format!("{host} was replaced, but no agent has started there in time");
         ControlFlow::Break(Some(Record::HandedOver { incident: incident.id, reason }))
     } else if !is_back {
         ControlFlow::Break(hold(incident, Refusal::AwaitingHost { host, until }))

@@ -200,7 +200,8 @@ impl AgentContext {
 
     fn unwatched(&self, at: Timestamp) -> impl Iterator<Item = Found> {
         self.unwatched_jobs().filter(move |job| !job.is_quiet(at)).filter_map(move |job| {
-            let text = job.notification_text(at, &self.info.address.ip().to_string());
+            let text =
+                job.notification_text(at, &self.info.address.ip().to_string(), self.time_zone());
             let why = if job.has_no_next_run() {
                 ""
             } else {

@@ -21,6 +21,11 @@ fn fits(name: &str) -> bool {
     (1..=NAME_CHARACTERS_MAX).contains(&name.chars().count()) && !name.contains(char::is_control)
 }
 
+/// A result is a line of text, because a user's command can print it. It may begin with its subject.
+fn said_of<'a>(subject: &str, result: &'a str) -> Option<&'a str> {
+    result.strip_prefix(subject)?.strip_prefix(' ')
+}
+
 impl<'a> Narrator<'a> {
     pub(super) fn details(self) -> CheckDetails {
         self.context.details_of(self.incident)
@@ -113,7 +118,15 @@ impl<'a> Narrator<'a> {
         let Self { context, incident, .. } = self;
         let Trigger::Check { check, .. } = &incident.trigger else { return None };
         let (is_site, service) = (matches!(self.probe()?, Probe::Site(_)), self.details().service);
-        let name = if is_site { subject_of(check) } else { &service };
+        // A new agent has not reported its details yet.
+        let is_item = service.is_empty()
+            && matches!(self.probe()?, Probe::Unit(_) | Probe::Container(_) | Probe::Program(_))
+            && part_of(self.probe()?).is_none();
+        let name = match check.item().filter(|_| is_item) {
+            _ if is_site => subject_of(check),
+            Some(item) => item,
+            None => &service,
+        };
         let is_heard =
             incident.peer == context.info.id || context.view.is_alive(incident.peer) != Some(false);
         (fits(name) && is_heard && spec_of_others(&context.ledger, incident).is_none())
@@ -179,10 +192,9 @@ impl<'a> Narrator<'a> {
             matches!(probe, Probe::Command(_)) && it.starts_with('/') && !it.ends_with(':')
         });
         let subject = check.item().or(path)?;
-        let predicate = result.strip_prefix(subject)?.strip_prefix(' ')?;
-        (fits(subject) && fits(predicate)).then(|| Problem::Statement {
-            subject: subject.to_owned(),
-            predicate: predicate.to_owned(),
+        let predicate = said_of(subject, &result)?;
+        (fits(subject) && fits(predicate) && !predicate.contains(": ")).then(|| {
+            Problem::Statement { subject: subject.to_owned(), predicate: predicate.to_owned() }
         })
     }
 
@@ -204,12 +216,13 @@ impl<'a> Narrator<'a> {
                 format!("Ladder \"{ladder}\" has to repair level {level} for {failing}")
             }
             trigger @ Trigger::Silent { since, .. } if trigger.is_shutdown() => {
-                format!("It was shut down at {since}")
+                format!("It was shut down at {}", self.on_clock(since))
             }
             Trigger::Silent { kind: Silence::AgentDown, .. } => {
                 "The host itself answers".to_owned()
             }
             Trigger::Silent { since, .. } => {
+                let since = self.on_clock(since);
                 format!("Nothing has answered there since {since}, and the cause is not known")
             }
             Trigger::VoterLost { store_failed: true, .. } => "It gets no vote".to_owned(),
@@ -223,17 +236,15 @@ impl<'a> Narrator<'a> {
             }
             Trigger::Unhandled { problem, summary, .. } => problem.parts(summary).1.to_owned(),
         };
-        Some(Cause::Text(self.on_clock(&text)))
+        Some(Cause::Text(text))
     }
 
-    /// Hosts begin a result with the name of its subject.
     pub(super) fn result(self, check: &Name, summary: &str) -> Option<Cause> {
-        let text = Some(self.on_clock(&self.quoted(summary)))
-            .filter(|it| self.quotes && !it.is_empty())?;
+        let text = Some(self.quoted(summary)).filter(|it| self.quotes && !it.is_empty())?;
         let job = self.incident.trigger.job().map(|it| format!("job \"{it}\""));
         let own = check.item().map(str::to_owned).or_else(|| Some(self.service()?.0));
         let continued = job.or(own).and_then(|subject| {
-            let text = text.strip_prefix(&subject)?.strip_prefix(' ')?.to_owned();
+            let text = said_of(&subject, &text)?.to_owned();
             Some(Cause::Symptom { subject: Some(subject), text })
         });
         continued.or(Some(Cause::Symptom { subject: None, text }))

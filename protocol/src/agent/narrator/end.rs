@@ -108,7 +108,7 @@ impl<'a> Narrator<'a> {
                 None
             }
         });
-        self.on_clock(reason.map_or("", String::as_str))
+        reason.cloned().unwrap_or_default()
     }
 
     /// `None` if only the reason in the log can say it.

@@ -14,7 +14,7 @@ use crate::{
     ledger::incident::{Incident, NotificationKind},
     story::{Brief, Cause, Effect, Next, Problem, Story},
     types::{
-        clock_times::with_clock_times, health_report::TIME_ZONE, incident_state::IncidentState,
+        clock_times::on_clock, health_report::TIME_ZONE, incident_state::IncidentState,
         time::Timestamp,
     },
 };
@@ -62,11 +62,6 @@ impl AgentContext {
             | IncidentState::HandedOver => NotificationKind::Called,
         };
         Narrator { context: self, incident, news, quotes: true, at }
-    }
-
-    /// Writes the times in a sentence of the log as the clock of this host shows them.
-    pub(super) fn with_clock_times(&self, text: &str, now: Timestamp) -> String {
-        with_clock_times(text, now, self.time_zone())
     }
 
     pub fn time_zone(&self) -> &str {
@@ -137,8 +132,9 @@ impl Narrator<'_> {
         [step, server, self.symptom()].into_iter().flatten().collect()
     }
 
-    fn on_clock(self, text: &str) -> String {
-        self.context.with_clock_times(text, self.at)
+    /// With its times as the clock of this host shows them.
+    fn on_clock(self, fact: impl std::fmt::Display) -> String {
+        on_clock(self.at, self.context.time_zone(), || fact.to_string())
     }
 
     fn quoted(self, output: &str) -> String {

@@ -7,7 +7,7 @@ use crate::{
     ledger::standing_approvals::rules::{usage_of, used_approval},
     story::Remark,
     trigger::description::shortened,
-    types::{clock_times::clock_time, id::IncidentId},
+    types::id::IncidentId,
 };
 
 impl Narrator<'_> {
@@ -31,7 +31,7 @@ impl Narrator<'_> {
         let storm = self.next_storm().map_or(Remark::NeighborsActAgain, Remark::SeeIncident);
         let approval = used_approval(ledger, incident).map(|approval| {
             let (spent, suspension) = usage_of(ledger, incident.peer, approval, self.at);
-            let suspension = suspension.map(|it| self.on_clock(&it.to_string()));
+            let suspension = suspension.map(|it| self.on_clock(it));
             Remark::StandingApprovalUsed {
                 spent,
                 times: approval.times,
@@ -59,7 +59,7 @@ impl Narrator<'_> {
         let remarks = holds.filter_map(|hold| {
             Some(Remark::PackagesHeld {
                 versions: shortened(hold.packages.iter().map(|(name, it)| format!("{name} {it}"))),
-                until: clock_time(hold.until, self.at, self.context.time_zone()),
+                until: self.on_clock(hold.until),
                 package: hold.packages.keys().next()?.clone(),
             })
         });

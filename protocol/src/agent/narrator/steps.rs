@@ -19,6 +19,7 @@ use crate::{
         StepName, Tried, TriedResult,
     },
     types::{
+        clock_times::on_clock,
         healing::{Cure, RepairKind},
         incident_state::IncidentState,
         outcome::{Outcome, Part},
@@ -56,7 +57,7 @@ impl Narrator<'_> {
                 let is_needless = step.is_undo()
                     || (step.is_built_in_repair()
                         && matches!(refusal, Refusal::LocalPolicy { .. }));
-                let result = TriedResult::Skipped(self.on_clock(&refusal.to_string()));
+                let result = TriedResult::Skipped(self.on_clock(refusal));
                 (!is_needless).then(|| Tried {
                     step: step_name(incident, step),
                     worker: None,
@@ -116,7 +117,7 @@ impl Narrator<'_> {
         }
         let mut facts = incident.timeline.iter().rev().map(|line| &line.fact);
         let handed_over = facts.find_map(|fact| {
-            if let Fact::HandedOver(reason) = fact { Some(self.on_clock(reason)) } else { None }
+            if let Fact::HandedOver(reason) = fact { Some(reason.clone()) } else { None }
         });
         if let Some(reason) = handed_over.clone()
             && !context.persists(incident)
@@ -153,10 +154,9 @@ impl Narrator<'_> {
 
     pub(in crate::agent) fn reason_of_hold(self) -> Option<String> {
         let Self { context, incident, at, .. } = self;
-        let waiting = incident
-            .is_on_hold()
-            .then(|| explain::waiting(&context.ledger, incident, Some(context.info.id), at))?;
-        Some(waiting.map(|it| self.on_clock(&it.text)).unwrap_or_default())
+        let waiting = || explain::waiting(&context.ledger, incident, Some(context.info.id), at);
+        let waiting = incident.is_on_hold().then(|| on_clock(at, context.time_zone(), waiting))?;
+        Some(waiting.map(|it| it.text).unwrap_or_default())
     }
 
     /// The best that a person can do about such a problem.
@@ -167,6 +167,11 @@ impl Narrator<'_> {
             Problem::Host(HostCondition::AgentDown) => Some(Advice::Agent),
             _ if self.details().lacks_manager => Some(Advice::Manager(self.details().service)),
             _ if matches!(self.probe(), Some(Probe::Disk(_))) => Some(Advice::FreeSpace),
+            Problem::Address(_) | Problem::Check { .. }
+                if self.service().is_none() && self.incident.plan.is_none() =>
+            {
+                Some(Advice::Check(self.incident.trigger.check()?.to_string()))
+            }
             Problem::Other(_)
             | Problem::Service { .. }
             | Problem::Statement { .. }
@@ -276,8 +281,8 @@ impl Narrator<'_> {
             standing_approvals_of(ledger, peer).iter().find(|it| it.covers(&claim))
         {
             let suspension = usage_of(ledger, peer, approval, self.at).1;
-            let suspension = suspension
-                .map(|it| StandingApprovalNote::Suspended(self.on_clock(&it.to_string())));
+            let suspension =
+                suspension.map(|it| StandingApprovalNote::Suspended(self.on_clock(it)));
             return suspension.or(approval.if_unanswered.map(StandingApprovalNote::RunsAfter));
         }
         let has_cured = match self.details().earlier?.cure? {

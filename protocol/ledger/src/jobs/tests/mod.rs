@@ -325,6 +325,6 @@ fn placeholders_in_values_are_not_expanded() {
     let mut job_store = JobStore::default();
     job_store.take(&JobEvent::Reserve(reservation), at(0)).unwrap();
     let job = job_store.named("a/b").unwrap();
-    let answer = job.notification_text(at(90), "10.0.0.1");
+    let answer = job.notification_text(at(90), "10.0.0.1", "UTC");
     assert_eq!(answer, "[{srv}]  1m30s ago never on 10.0.0.1, {unknown} {");
 }
