@@ -36,12 +36,12 @@ pub(crate) async fn add_to_message(
         agent.ledger().incidents().get(&message.incident).filter(|_| is_wanted).cloned()
     };
     if let Some(incident) = incident {
-        // The log of a service doesn't say why someone has stopped it.
+        // The log of a service doesn't say why someone has stopped it. But a change can make it end by itself.
         let details = incident
             .trigger
             .check()
             .map(|check| daemon.agent().view().details(incident.peer, check));
-        if details.is_some_and(|details| details.is_stopped()) {
+        if details.is_some_and(|details| details.is_stopped() && !details.can_undo) {
             return;
         }
         match Box::pin(crate::changes::diagnoses::of_incident(daemon, incident.id)).await {

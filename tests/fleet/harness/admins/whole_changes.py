@@ -221,6 +221,21 @@ def template_from_a_runner(scene, host):
     return undoes_only(scene, host, "/srv/store/view.jsp")
 
 
+@situation(seconds=400)
+def wrong_setting_ends_a_server_with_0(scene, host):
+    """It looks like a stop, but its question has to show the change."""
+    settings = "/etc/gateway.conf"
+    program(host, "gateway", settings)
+    put(host, "/opt/gateway/start.sh", "#!/bin/sh", f"grep -q ^workers {settings} || {{ echo 'error: no workers'; exit 0; }}",
+        "exec python3 -m http.server -d /srv 8099")
+    host.run("chmod 755 /opt/gateway/start.sh; systemctl restart gateway")
+    protect(scene, host, "gateway")
+    typo(host, "gateway", settings)
+    if not happens(lambda: scene.problems(UNDO), 300):
+        raise Missed(f"no question shows the change: {scene.messages()}")
+    return undoes_only(scene, host, settings)
+
+
 def two_edits(scene, host, script):
     """Returns the paths that the undo has changed. No error names either edit."""
     site(scene, host)
