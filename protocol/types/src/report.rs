@@ -67,7 +67,7 @@ numbered! {
         28 => lacks_container: bool, since Healing;
         /// The project of Compose to which its container belongs.
         29 => project: String, since ServicePages;
-        /// It is a unit of a package, and serves no clients of its own over the network.
+        /// It is a unit from a package, and has no network clients.
         30 => is_system: bool, since ServicePages;
         /// The latest probe has failed, but the verdict doesn't say so yet.
         31 => is_confirming: bool, since OneVerdict;
