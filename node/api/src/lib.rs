@@ -7,12 +7,13 @@
 //! - [`queries`]: answers requests that only read.
 //! - [`server`]: the agent's side of the socket.
 //! - [`client`]: the command's side. [`remote`] does the same on a machine outside the mesh.
-//! - [`exit_code`]: the exit codes of commands.
+//! - [`exit_code`]: the exit codes of commands. [`exact_times`] finds the times in a text.
 
 pub mod access;
 pub mod audit;
 pub mod client;
 pub mod concern;
+pub mod exact_times;
 pub mod exit_code;
 mod failures;
 pub mod forward_error;

@@ -77,12 +77,13 @@ fn text(
             continue;
         }
         // A failed notification comes first, because the reader may be the first person to know.
-        let story = [Some(&one.cause), one.cure.as_ref().or(one.waiting_for.as_ref())];
+        let waiting_for = one.waiting_for.as_deref().map(age::with_local_times);
+        let story = [Some(&one.cause), one.cure.as_ref().or(waiting_for.as_ref())];
         let story =
             Vec::from_iter(story.into_iter().flatten().filter(|it| !it.is_empty()).cloned());
         let parts = incidents.iter().filter(|it| it.part_of == Some(one.id));
         let notes = (one.failed_notification.iter().cloned())
-            .chain((!story.is_empty()).then(|| age::with_local_times(&story.join("; "))))
+            .chain((!story.is_empty()).then(|| story.join("; ")))
             .chain(parts.map(|it| format!("same outage: {}, {}", it.id, it.effect)));
         let lasted = age::ago(one.opened_at, end);
         let cells =

@@ -45,7 +45,7 @@ pub fn warn_of_crashes(agent: &mut Agent, now: Now, service: &str, summary: &str
     let host = &agent.context.info.name;
     let lines = Lines::of(
         format!("{} crashes again and again on {host}", short_name(service)),
-        &format!("it {summary}"),
+        &format!("It {summary}"),
         "No further warning follows, so look for the cause.".to_owned(),
     );
     let content = Content {

@@ -254,7 +254,9 @@ impl Cause {
         match self {
             Self::Change(change) => {
                 let text = if is_tight { change.brief().to_string() } else { change.to_string() };
-                if change.kind == ChangeKind::Deploy { capitalized(&text) } else { text }
+                // Any name but a path is one of ours, such as `the firewall`.
+                let begins = is_first || change.kind == ChangeKind::Deploy;
+                if begins { capitalized(&text) } else { text }
             }
             Self::Unproven(change) => format!("Last change: {}", change.brief()),
             Self::Logged { service: None, line } => format!("Log: {line}"),

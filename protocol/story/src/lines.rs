@@ -2,7 +2,7 @@
 
 use crate::{
     Cause, Condition, Credit, Next, Problem, Recovery, Remark, Stage, Story,
-    words::{as_beginning, capitalized, length, sentences, shortened},
+    words::{capitalized, length, sentences, shortened},
 };
 use protocol_types::time::format_span;
 use std::time::Duration;
@@ -35,8 +35,7 @@ pub struct Lines {
 impl Lines {
     /// For a message without an incident. Each part is one sentence, and `next` is finished.
     pub fn of(title: String, cause: &str, next: String) -> Self {
-        let (effect, cause) =
-            (sentences([title.clone()]), sentences([as_beginning(cause.to_owned())]));
+        let (effect, cause) = (sentences([title.clone()]), sentences([cause.to_owned()]));
         Self { title, effect, cause, next, ..Self::default() }
     }
 
@@ -181,10 +180,7 @@ impl Story {
                 let short = shown_change(facts)
                     .filter(|_| is_tight)
                     .map(|path| it.without_folders_of(path));
-                match short.as_ref().unwrap_or(it).sentence(place == 0, is_tight) {
-                    text if place == 0 => as_beginning(text),
-                    text => text,
-                }
+                short.as_ref().unwrap_or(it).sentence(place == 0, is_tight)
             }))
         };
         let room = room.saturating_sub(length(&place));

@@ -26,7 +26,7 @@ impl RiskStory<'_> {
         let dismiss = format!("To dismiss it: `hearten ignore {id} --host {host}`");
         let cure =
             if command.is_empty() { String::new() } else { format!("Run `{command}` on {host}. ") };
-        Lines::of(headline.clone(), cause, cure + &dismiss)
+        Lines::of(headline.clone(), &format!("Cause: {cause}"), cure + &dismiss)
     }
 
     /// The title and the text of one message. It has as many as fit, each with its cause.

@@ -41,13 +41,6 @@ pub(crate) fn capitalized(text: &str) -> String {
     letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
 }
 
-/// For a text that may begin with a name or a quote.
-pub(crate) fn as_beginning(text: String) -> String {
-    let is_own =
-        ["the ", "it ", "its ", "no ", "answered "].iter().any(|word| text.starts_with(word));
-    if is_own { capitalized(&text) } else { text }
-}
-
 /// Ends each part with a period. Empty parts are left out.
 pub(crate) fn sentences(parts: impl IntoIterator<Item = String>) -> String {
     let parts = parts.into_iter().filter(|it| !it.is_empty());

@@ -22,7 +22,7 @@ fn check_that_cannot_run_causes_one_notification_and_no_repair() {
     assert_eq!((told(&driver).len(), state(&driver)), (1, Some(IncidentState::HandedOver)));
     assert_eq!(driver.executed(), [], "its runbook is for failures");
     let text = messages(&driver).remove(0).text;
-    let words = "web-2: check \"web\" has no clear result.\nIt cannot run: as it is.";
+    let words = "web-2: check \"web\" has no clear result.\nit cannot run: as it is.";
     assert!(text.starts_with(words), "{text}");
     recovers(&mut driver);
     assert_eq!((told(&driver).len(), of(&driver, "ops", NotificationKind::Resolved)), (2, 1));

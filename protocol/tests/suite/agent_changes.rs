@@ -232,7 +232,7 @@ fn diagnosis_comes_before_the_result_and_the_command_names_the_change() {
     assert!(lines[0].starts_with("site has errors on web-2."), "{lines:?}");
     assert_eq!(
         lines[1..],
-        ["It is full; as it is.", &format!("Restore /a? `hearten approve {id} --change 3fa9c1`")]
+        ["it is full; as it is.", &format!("Restore /a? `hearten approve {id} --change 3fa9c1`")]
     );
 }
 

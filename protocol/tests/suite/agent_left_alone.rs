@@ -73,7 +73,7 @@ fn check_behind_a_failure_that_an_operator_closed_is_reported_once() {
     driver.pass(60_000);
     assert_eq!(called(&driver, "ops"), 2, "{}", driver.history());
     let text = &messages(&driver).pop().expect("a message").text;
-    let words = "web-2: check \"web\" has no clear result.\nIt depends on check \"host\", which";
+    let words = "web-2: check \"web\" has no clear result.\nit depends on check \"host\", which";
     assert!(text.starts_with(words), "{text}");
     driver.pass(1_200_000);
     assert_eq!(called(&driver, "ops"), 2, "{}", driver.history());

@@ -80,12 +80,12 @@ fn hosts_share_one_message_that_no_restart_and_no_new_leader_repeats() {
     wait(driver, 1);
     let [said] = &about(driver, "risk")[..] else { panic!("{:#?}", driver.messages()) };
     let expected = format!(
-        "feed won't come back after a reboot on web-2, web-3.\nIt is not enabled.\n\
+        "feed won't come back after a reboot on web-2, web-3.\nCause: it is not enabled.\n\
         Run `systemctl enable feed` on web-2. To dismiss it: `hearten ignore {} --host web-2`",
         risk("feed").id
     );
     assert_eq!((&said.text, said.facts["severity"].as_str()), (&expected, "info"));
-    assert_eq!(said.facts["story cause"], "It is not enabled.");
+    assert_eq!(said.facts["story cause"], "Cause: it is not enabled.");
     report(driver, 2, &[]);
     (0..2).for_each(|_| wait(driver, 1));
     report(driver, 2, &[risk("feed")]);

@@ -128,7 +128,7 @@ fn unit_that_starts_is_not_repaired_but_reported_in_the_end() {
     mesh.pass(590_000);
     assert!(mesh.ledger.incidents().is_empty());
     mesh.until("a message", |mesh| !mesh.messages().is_empty());
-    assert!(mesh.messages()[0].contains("It is still starting"), "{:?}", mesh.messages());
+    assert!(mesh.messages()[0].contains("it is still starting"), "{:?}", mesh.messages());
     assert!(mesh.steps().is_empty());
 }
 

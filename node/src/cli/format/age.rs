@@ -6,9 +6,6 @@ use protocol::types::{
 };
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// Our sentences have a time after one of these. A quoted line of a log keeps its own.
-const BEFORE_A_TIME: [&str; 7] = ["since", "until", "by", "at", "before", "after", "from"];
-
 /// The time according to this host's clock.
 pub(in crate::cli) fn now() -> Timestamp {
     Timestamp::default().plus(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default())
@@ -16,21 +13,11 @@ pub(in crate::cli) fn now() -> Timestamp {
 
 /// The log has its sentences with exact times. A terminal shows them as this machine's clock does.
 pub(crate) fn with_local_times(sentence: &str) -> String {
-    with_clock_times(sentence, now(), &node_system::facts::time_zone().unwrap_or_default())
-}
-
-fn with_clock_times(text: &str, now: Timestamp, zone: &str) -> String {
-    let (mut shown, mut before) = (String::with_capacity(text.len()), "");
-    for word in text.split_inclusive(' ') {
-        let bare = word.trim_end_matches([' ', ':', ';', ',', '.', ')']);
-        let at = BEFORE_A_TIME.contains(&before).then(|| Timestamp::from_rfc3339(bare).ok());
-        match at.flatten().filter(|at| at.to_string() == bare) {
-            Some(at) => shown.extend([&clock_time(at, now, zone), &word[bare.len()..]]),
-            None => shown.push_str(word),
-        }
-        before = bare;
-    }
-    shown
+    let (now, zone) = (now(), node_system::facts::time_zone().unwrap_or_default());
+    let shown = |(at, rest): (Option<Timestamp>, &str)| {
+        at.map(|at| clock_time(at, now, &zone)).unwrap_or_default() + rest
+    };
+    node_api::exact_times::pieces(sentence).map(shown).collect()
 }
 
 /// The time since `moment`, in its two largest units.
@@ -47,18 +34,6 @@ pub(in crate::cli) fn ago(moment: Timestamp, now: Timestamp) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn own_times_become_clock_times_and_quoted_ones_stay() {
-        let now = Timestamp::from_rfc3339("2027-01-04T23:30:00Z").unwrap();
-        for (text, expected) in [
-            ("since 2027-01-04T02:15:07.250Z: audit", "since 02:15 UTC: audit"),
-            ("said: 2027-01-04T02:15:07.250Z oops", "said: 2027-01-04T02:15:07.250Z oops"),
-            ("failed at 2027-01-04T02:15:07+01:00", "failed at 2027-01-04T02:15:07+01:00"),
-        ] {
-            assert_eq!(with_clock_times(text, now, ""), expected);
-        }
-    }
 
     #[test]
     fn duration_is_shown_in_at_most_two_units() {

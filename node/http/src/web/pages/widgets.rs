@@ -93,12 +93,9 @@ pub(super) fn phrase(text: &str) -> Markup {
 
 pub(super) fn with_local_times(text: &str) -> Markup {
     html! {
-        @for token in text.split_inclusive([' ', '(', '\n']) {
-            @let bare = token.trim_end_matches([' ', '\n', ':', ';', ',', '.', ')']);
-            @match Timestamp::from_rfc3339(bare) {
-                Ok(at) => { (date(at)) (token[bare.len()..]) }
-                Err(_) => (token),
-            }
+        @for (at, rest) in node_api::exact_times::pieces(text) {
+            @if let Some(at) = at { (date(at)) }
+            (rest)
         }
     }
 }
