@@ -24,10 +24,15 @@ pub(super) const NOTHING_TO_UNDO: &str = "no change was found that could be undo
 const SEARCHING: &str = "the host is busy, and still looks for a change that could be undone";
 
 impl AgentContext {
-    /// Goes back to an undo that was skipped, if the host has found a change since.
+    /// Goes back to an undo that was skipped or declined, if the host has found another change since.
     pub(super) fn offer_late_undo(&self, incident: &Incident) -> Option<Record> {
-        let is_due =
-            self.ledger.skipped_undo(incident).is_some() && self.details_of(incident).can_undo;
+        let has_other_edit = || {
+            let asked = self.ledger.undo_question(incident.id).map(|(_, edit)| edit);
+            asked.zip(self.details_of(incident).edit).is_some_and(|(old, new)| old != new)
+        };
+        let is_due = (self.ledger.skipped_undo(incident).is_some()
+            || (self.ledger.declined_undo(incident).is_some() && has_other_edit()))
+            && self.details_of(incident).can_undo;
         let restart = Record::Restarted { incident: incident.id, is_for_undo: true };
         is_due.then(|| limited_to(restart, self.ledger.format()))
     }

@@ -398,6 +398,28 @@ fn message_about_a_failed_undo_does_not_offer_it_again() {
 }
 
 #[test]
+fn approval_of_an_outdated_undo_leads_to_the_present_question() {
+    for (latest, questions) in [("typo", 1), ("second typo", 2)] {
+        let mut driver = mesh("", [Effect::Fails, Effect::Declines]);
+        edit(&mut driver, "typo");
+        driver.pass(60_000);
+        let incident = messages(&driver).pop().unwrap().incident;
+        edit(&mut driver, latest);
+        order(&mut driver, Action::Approve { incident });
+        driver.pass(300_000);
+        let asked = news(&driver).into_iter().filter(|it| *it == Asked);
+        assert_eq!(asked.count(), questions, "{}", driver.history());
+        assert_eq!(driver.incident().asks_for_undo(), questions == 2);
+        driver.effects.insert("undo".to_owned(), Effect::Fails);
+        if questions == 2 {
+            order(&mut driver, Action::Approve { incident });
+            driver.pass(60_000);
+            assert_last_says(&driver, "The undo failed");
+        }
+    }
+}
+
+#[test]
 fn approved_undo_says_why_it_did_nothing() {
     let mut driver = mesh("", [Effect::Fails, Effect::Declines]);
     edit(&mut driver, "typo");
