@@ -27,6 +27,8 @@ pub enum Exit {
     Pending,
     /// 9: the documents of the mesh differ from the files.
     Drift,
+    /// 10: done, but nothing shows that the change works.
+    Unproven,
 }
 
 impl Exit {
@@ -41,6 +43,7 @@ impl Exit {
         Self::Degraded,
         Self::Pending,
         Self::Drift,
+        Self::Unproven,
     ];
 
     pub const fn code(self) -> u8 {
@@ -55,6 +58,7 @@ impl Exit {
             Self::Degraded => 7,
             Self::Pending => 8,
             Self::Drift => 9,
+            Self::Unproven => 10,
         }
     }
 }
@@ -188,7 +192,7 @@ mod tests {
     #[test]
     fn exit_codes_keep_their_numbers() {
         let codes: Vec<u8> = Exit::LISTED.iter().copied().map(Exit::code).collect();
-        assert_eq!(codes, [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
+        assert_eq!(codes, [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
         for &exit in Exit::LISTED {
             assert_eq!(Exit::from(exit.code()), exit);
         }

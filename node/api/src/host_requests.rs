@@ -2,9 +2,10 @@
 
 use node_changes::UndoRequest;
 use protocol::{
-    agent::local_pause::holders::PauseChange,
+    agent::local_pause::holders::{PauseChange, ProcessId},
     history::Period,
     record::{log_request::SignedLogRequest, pause::Pause},
+    types::time::Timestamp,
 };
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, path::PathBuf, time::Duration};
@@ -30,6 +31,8 @@ pub enum HostRequest {
     PreviewUndo(UndoRequest),
     /// Does that, if the preview still has the digest `change`.
     Undo { request: UndoRequest, change: String },
+    /// A step of `hearten try`. The answer has the ID of the trial, and its state.
+    Trial(TrialRequest),
     /// Looks for the risks of this host now.
     Risks,
     /// Starts or ends the pause of one caller, and leaves those of others alone.
@@ -42,6 +45,17 @@ pub enum HostRequest {
     ReadLog(SignedLogRequest),
 }
 
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum TrialRequest {
+    /// Records the host. The `process` is that of the caller.
+    Begin { process: ProcessId, accepts_migration: bool },
+    /// With the process of the command.
+    Runs { id: Timestamp, process: ProcessId },
+    /// The caller repeats it until the trial has a result.
+    HasEnded { id: Timestamp },
+}
+
 impl HostRequest {
     pub(crate) const fn patience(&self) -> Duration {
         match self {
@@ -49,7 +63,9 @@ impl HostRequest {
             Self::PauseQuietly(_) | Self::ChangePause(_) | Self::PreviewUndo(_) | Self::Risks => {
                 CAUSE_WITHIN
             }
-            Self::Service { .. } | Self::OwnLog { .. } | Self::ReadLog(_) => CAUSE_WITHIN,
+            Self::Trial(_) | Self::Service { .. } | Self::OwnLog { .. } | Self::ReadLog(_) => {
+                CAUSE_WITHIN
+            }
             Self::Undo { .. } => UNDO_WITHIN,
             Self::Settle { timeout, .. } => timeout.saturating_add(CAUSE_WITHIN),
         }

@@ -72,6 +72,10 @@ impl Actor {
         }
     }
 
+    pub(super) const fn has_login(&self) -> bool {
+        self.login.is_some()
+    }
+
     pub(super) fn is_in(&self, cgroup: &str) -> bool {
         self.login.is_none() && cgroup.len() > 1 && Path::new(&self.cgroup).starts_with(cgroup)
     }

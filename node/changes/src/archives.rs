@@ -1,6 +1,6 @@
-//! Compares the files of two packages or images, so that going back brings no replaced password with it.
+//! Compares the files of two packages or images, so that going back brings no replaced password with it unasked.
 //!
-//! Searching them can take a minute. So that comes after the approval, and delays no message.
+//! Searching them can take a minute. So that comes after the approval, and delays no message. A find leads to a second question.
 
 use crate::{
     file_kinds::{SETTING_BYTES_MAX, has_other_secret, is_key_file, is_left_out},
@@ -10,7 +10,7 @@ use node_disk::file_names::text_of;
 use node_system::{access::Writer, checksum::sha256};
 use protocol::types::text::of_raw_bytes;
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     io::{self, BufReader, Read},
     process::ChildStdout,
 };
@@ -18,11 +18,11 @@ use std::{
 const READ_SECONDS: u32 = 90;
 const TEXT_BYTES_MAX: usize = 128 << 20;
 
-/// Fails if a file has got another password. Each command prints a tar archive. This call blocks.
+/// The files that have got another password. Each command prints a tar archive. This call blocks.
 pub(super) fn compare(
     [earlier, present]: [&[&str]; 2],
     is_own: fn(&str) -> bool,
-) -> io::Result<()> {
+) -> io::Result<BTreeSet<String>> {
     let (mut texts, mut bytes) = (BTreeMap::new(), 0);
     each_text(earlier, is_own, |path, text| {
         bytes += text.len();
@@ -30,10 +30,12 @@ pub(super) fn compare(
         (bytes > TEXT_BYTES_MAX)
             .then(|| "it has too many files to compare their passwords".to_owned())
     })?;
+    let mut found = BTreeSet::new();
     each_text(present, is_own, |path, text| {
-        has_other_secret(&path, [texts.get(&path)?, &text])
-            .then(|| format!("{path} may have got another password, key or list of users"))
-    })
+        found.extend(has_other_secret(&path, [texts.get(&path)?, &text]).then_some(path));
+        None
+    })?;
+    Ok(found)
 }
 
 /// The digest of each file and link. This call blocks.

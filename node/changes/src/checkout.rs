@@ -69,6 +69,7 @@ pub(super) fn plan(undo: &Undo) -> io::Result<(Plan, u32)> {
         let written_at =
             git.top.join(path_of(name)).symlink_metadata().and_then(|it| it.modified());
         let is_older = written_at.is_ok_and(|at| at + PULL_TAKES < moved_at);
+        plan.passwords.extend(is_key_file(name).then(|| (*name).to_owned()));
         plan.add(operation, name, is_older || written_here.contains(*name));
     }
     for part in diff(&["--patch", "--unified=60"])?.split("\ndiff --git ") {
@@ -80,7 +81,7 @@ pub(super) fn plan(undo: &Undo) -> io::Result<(Plan, u32)> {
                 .join("\n")
         };
         if has_other_secret(name, [&side('+'), &side('-')]) {
-            return refuse("a password has changed");
+            plan.passwords.insert(name.to_owned());
         }
     }
     try_filters(&git, &plan, old)?;
@@ -141,9 +142,7 @@ fn mode_of_files(git: &Git, plan: &Plan) -> io::Result<u32> {
         (git.owner.ids().ok_or(io::ErrorKind::PermissionDenied)?, BTreeSet::new());
     for effect in &plan.effects {
         let path = git.top.join(path_of(&effect.path));
-        if is_key_file(&effect.path) {
-            return refuse("a key has changed");
-        } else if Writer::above(&path).and(git.owner) != git.owner {
+        if Writer::above(&path).and(git.owner) != git.owner {
             return refuse("another user can change a folder in it");
         }
         let Ok(file) = path.symlink_metadata() else { continue };

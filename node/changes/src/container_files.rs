@@ -75,12 +75,27 @@ fn injected_among(
     for one in others.into_iter().take(LOOKS_MAX) {
         if is_injected(&one.path)? {
             found.insert(one.path.clone());
-        } else if one.is_data {
-            // The undo is declined anyway.
-            break;
         }
     }
     Ok(found)
+}
+
+/// All that a new container would lack, apart from the `injected` files. What its entry point has written is no data.
+/// This call blocks.
+pub(super) fn losses(
+    details: &Details,
+    written: Plan,
+    injected: &BTreeSet<String>,
+) -> io::Result<Plan> {
+    let (mut lost, mut looks_left) = (Plan::default(), LOOKS_MAX.saturating_sub(injected.len()));
+    for one in written.effects.into_iter().filter(|it| !injected.contains(&it.path)) {
+        let is_data = one.is_data
+            && (looks_left == 0 || !wait_for(injected::is_of_entry_point(details, &one.path))?);
+        // One file with data declines the undo.
+        looks_left = if is_data { 0 } else { looks_left.saturating_sub(one.is_data.into()) };
+        lost.add(one.operation, &one.path, is_data);
+    }
+    Ok(lost)
 }
 
 /// Fails if the files of this container are too large for the `folder`. This call blocks.

@@ -25,15 +25,19 @@ pub(super) fn plan(store: &Store, undo: &Undo) -> Result<Plan, Obstacle> {
     if plan.effects.is_empty() { Ok(plan) } else { plan.without_loss(&store.services()) }
 }
 
-/// The same for a whole undo. That is one release, or some files. This call blocks.
+/// The same for a whole undo. This call blocks.
 pub(super) fn plan_all(store: &Store, all: &[Undo]) -> Result<Plan, Obstacle> {
     store.outdated_for(all)?;
     all.iter().try_for_each(|undo| owners::refuse_guess(store, undo, all))?;
     let (packages, others): (Vec<Undo>, Vec<Undo>) =
         all.iter().cloned().partition(|it| it.kind() == Some(Kind::Package));
-    let first =
+    let mut whole =
         if packages.is_empty() { Plan::default() } else { plan_packages(store, &packages)? };
-    others.iter().try_fold(first, |_, undo| plan(store, undo))
+    for undo in &others {
+        whole.merge(plan(store, undo)?);
+    }
+    whole.passwords.extend(all.iter().flat_map(|it| store.found_passwords(it)));
+    Ok(whole)
 }
 
 /// They need each other, so they only go back together. This call blocks.

@@ -104,6 +104,11 @@ pub(super) fn is_key_file(path: &str) -> bool {
     KEY_FILES.iter().any(|end| path.ends_with(end)) || path.contains("/private/")
 }
 
+/// The tools of the system keep their own earlier version, and a whole one could lock people out.
+pub(super) fn has_hashes_of_logins(path: &str) -> bool {
+    path.ends_with("shadow") || path.ends_with("opasswd")
+}
+
 pub(super) fn has_key(bytes: &[u8]) -> bool {
     ["PRIVATE KEY-----", "PrivateKey =", "PrivateKey=", "AGE-SECRET-KEY-", "OpenVPN Static key"]
         .iter()

@@ -12,7 +12,7 @@ use node_system::managers::engines::{
 };
 use protocol_changes::{ContainerVersion, Obstacle, Operation, Plan, State, Undo};
 use serde_json::Value;
-use std::{io, path::Path};
+use std::{collections::BTreeSet, io, path::Path};
 
 fn version(state: Option<&State>) -> io::Result<ContainerVersion<'_>> {
     Ok(state.and_then(ContainerVersion::of).ok_or(io::ErrorKind::InvalidData)?)
@@ -117,12 +117,6 @@ fn is_at_rest(details: &Details) -> io::Result<bool> {
         || (details.state.exit_code == 0 && wait_for(container.is_awaited())?))
 }
 
-/// All that a new container would lack, apart from the files that it gets.
-fn losses(written: Plan, one: &Replacement) -> Plan {
-    let effects = written.effects.into_iter().filter(|it| !one.injected.contains(&it.path));
-    Plan { effects: effects.collect(), ..Plan::default() }
-}
-
 /// The replacement of one container, and its plan.
 fn prepare(
     store: &Store,
@@ -141,7 +135,8 @@ fn prepare(
         return Err(io::Error::other(format!("the new container would have no place for {path}")));
     }
     let one = Replacement { old: old.clone(), definition, image, injected, stays_stopped };
-    let (mut plan, folder) = (losses(written, &one), store.folder_of_containers());
+    let (mut plan, folder) =
+        (container_files::losses(old, written, &one.injected)?, store.folder_of_containers());
     plan.stopped.extend(stays_stopped.then(|| old.name().to_owned()));
     if !plan.effects.is_empty() && plan.effects.iter().all(|it| !it.is_data) {
         container_files::check_room(old, &folder)?;
@@ -190,7 +185,7 @@ fn prepare_all(store: &Store, undo: &Undo) -> io::Result<(Replacement, Vec<Repla
 
 /// This call blocks.
 pub(super) fn plan(store: &Store, undo: &Undo) -> io::Result<Plan> {
-    let (Replacement { old: details, .. }, _, plan) = prepare_all(store, undo)?;
+    let (Replacement { old: details, .. }, _, mut plan) = prepare_all(store, undo)?;
     if plan.effects.iter().any(|it| it.is_data) {
         return Ok(plan);
     }
@@ -200,15 +195,15 @@ pub(super) fn plan(store: &Store, undo: &Undo) -> io::Result<Plan> {
             .join("\n")
     });
     if has_other_secret(".env", [&earlier, &present]) {
-        return Err(io::Error::other("the image has another password"));
+        plan.passwords.insert(format!("the image of {}", undo.path));
     }
     Ok(plan)
 }
 
 /// This call blocks.
-pub(super) fn compare_passwords(undo: &Undo) -> io::Result<()> {
+pub(super) fn compare_passwords(undo: &Undo) -> io::Result<BTreeSet<String>> {
     if version(undo.good.as_ref())?.image_id == version(undo.replaced.as_ref())?.image_id {
-        return Ok(());
+        return Ok(BTreeSet::new());
     }
     // The base image brings these. Its accounts have the day of its build.
     let is_own = |path: &str| {
@@ -224,14 +219,14 @@ pub(super) fn compare_passwords(undo: &Undo) -> io::Result<()> {
 }
 
 /// `read` gets the command that prints the files. Docker needs a container for that, which is never started.
-fn with_files_of(
+fn with_files_of<T>(
     image: Option<&State>,
-    read: impl FnOnce(&[&str]) -> io::Result<()>,
-) -> io::Result<()> {
+    read: impl FnOnce(&[&str]) -> io::Result<T>,
+) -> io::Result<T> {
     let id =
         docker(&["create", "--rm", "--pull=never", "--network=none", &reference(image)?, "none"])?;
     let result = read(&["docker", "export", id.trim()]);
-    result.and(docker(&["rm", "--volumes", id.trim()]).map(drop))
+    docker(&["rm", "--volumes", id.trim()]).and(result)
 }
 
 /// This call blocks.
@@ -246,7 +241,8 @@ pub(super) fn replace(store: &Store, undo: &Undo) -> io::Result<()> {
         add_mounts(&mut mounts, &both)?;
         without_loss(mounts)?;
         for one in guests.iter().chain([&owner]) {
-            let lost = without_loss(losses(container_files::written_by(&one.old)?, one))?;
+            let written = container_files::written_by(&one.old)?;
+            let lost = without_loss(container_files::losses(&one.old, written, &one.injected)?)?;
             if !lost.effects.is_empty() {
                 container_files::keep(&one.old, &lost, &store.folder_of_containers())?;
             }

@@ -17,7 +17,7 @@ use protocol::types::{
     time::Timestamp,
 };
 use protocol_changes::{
-    Basis, Failure, History, HostNames, ServiceNow, Services, Undo, findings_with_plans, other_edit,
+    Basis, Failure, History, HostNames, Record, ServiceNow, Services, Undo, findings_with_plans,
 };
 use protocol_watch::{Causes, Explanation, Leads, LogText, Search, SiteRoute};
 use std::{
@@ -61,6 +61,15 @@ pub(super) struct Investigation {
 }
 
 impl Investigation {
+    pub(super) fn record<'a>(
+        &'a self,
+        host: &'a Lookup<'_>,
+        involved: &'a [ServiceNow],
+    ) -> Record<'a> {
+        let Self { history, services, passed_at, .. } = self;
+        Record { history, services, host, relations: host, involved, passed_at: *passed_at }
+    }
+
     /// A further file that these services would load with this undo.
     pub(super) async fn other_edit(
         self,
@@ -75,11 +84,9 @@ impl Investigation {
             );
         }
         let find = move || {
-            other_edit(
-                (&self.history, &self.services, &Lookup(&self.store, &self.services)),
-                &involved,
-                &undo,
-            )
+            let lookup = Lookup(&self.store, &self.services);
+            let edits = self.record(&lookup, &involved).other_edits(&undo);
+            edits.first().map(|it| it.subject.to_string())
         };
         run_blocking(find).await.map_err(HostError::from)
     }

@@ -10,7 +10,7 @@
 //!   `host_lookups` says where an address leads, and `leftovers` which file from before the boot is in the way.
 //! - `lookup` answers the questions of the rules, and `file_kinds` has the guesses from names.
 //! - `given` finds the environment and the arguments of a service, so that its passwords can be hidden.
-//! - `local_undo` finds the way back for root's own command.
+//! - `local_undo` finds the way back for root's own command, and `trial` that for `hearten try`.
 //! - `contract` computes all that an undo would touch. `exact_files` has its rules for files, and `git` asks Git.
 //! - `restore` writes earlier versions with their `attributes` and `owners`, and `reload` makes the services use them.
 //!   `owner_search` remembers the owners that a `chown -R` would hide, and `renames` gives a file its name back.
@@ -80,6 +80,7 @@ mod store;
 #[cfg(test)]
 mod tests;
 mod touches;
+pub mod trial;
 mod unloaded;
 mod unmanaged;
 pub mod updates;
@@ -181,6 +182,11 @@ impl Changes {
         let loaded = facts.services().ask(|it| it.latest_loads(None, uptime())).changed;
         tokio::time::sleep((loaded + loads::RUNS_FOR).saturating_sub(uptime())).await;
         self.record(facts).await?;
+        self.is_saved().await
+    }
+
+    /// Fails unless the latest scan is on the disk.
+    pub async fn is_saved(&self) -> HostResult<()> {
         match self.recorder.lock().await.has_warned {
             true => {
                 Err("its files could not be recorded: see the log of its agent".to_owned().into())
@@ -435,11 +441,19 @@ impl Changes {
         Ok(found.await?.map(|undo| undo.path))
     }
 
-    /// Fails if the files of an earlier package or image have a password that was replaced since.
-    pub async fn compare_passwords(&self, all: &[Undo]) -> HostResult<()> {
+    /// The first file of an earlier package or image with a replaced password that no plan has named yet.
+    pub async fn find_password(&self, all: &[Undo]) -> HostResult<Option<String>> {
         let (store, all) = (self.store.clone(), all.to_vec());
         let compared = run_blocking(move || {
-            all.iter().try_for_each(|it| restore::compare_passwords(&store, it))
+            let mut first = None;
+            for undo in all.into_iter().filter(|it| store.found_passwords(it).is_empty()) {
+                let files = restore::compare_passwords(&store, &undo)?;
+                if let Some(file) = files.first() {
+                    first.get_or_insert(file.clone());
+                    store.note_passwords(undo, files);
+                }
+            }
+            Ok::<_, std::io::Error>(first)
         });
         compared.await?.map_err(HostError::from)
     }

@@ -6,7 +6,7 @@ use node_system::{
     HostError, HostResult,
     facts::{Facts, service_memory::wall_clock},
 };
-use protocol_changes::{LocalUndo, NoWayBack, Record, ServiceNow, Undo, UndoRequest};
+use protocol_changes::{LocalUndo, NoWayBack, ServiceNow, Undo, UndoRequest};
 use protocol_watch::Times;
 use std::{path::PathBuf, sync::Arc};
 
@@ -21,11 +21,9 @@ pub async fn plan_local_undo(
     let plan = |states: Vec<ServiceNow>| {
         let (investigation, request) = (investigation.clone(), request.clone());
         let planning = run_blocking(move || {
-            let Investigation { store, history, services, .. } = &*investigation;
-            let planner = &|all: &[Undo]| contract::plan_all(store, all);
-            let host = &Lookup(store, services);
-            Record { history, services, host, relations: host, planner }
-                .local_undo(&request, &states)
+            let Investigation { store, services, .. } = &*investigation;
+            let on_host = &|all: &[Undo]| contract::plan_all(store, all);
+            investigation.record(&Lookup(store, services), &states).local_undo(&request, on_host)
         });
         async { planning.await.map_err(HostError::from) }
     };

@@ -27,7 +27,7 @@ impl Relations for Lookup<'_> {
 
 impl Host for Lookup<'_> {
     fn text(&self, hash: &str) -> Option<String> {
-        let bytes = self.0.copy(hash).filter(|bytes| !bytes.contains(&0))?;
+        let bytes = self.0.copy_unless_key(hash).filter(|bytes| !bytes.contains(&0))?;
         Some(String::from_utf8_lossy(&bytes).into_owned())
     }
 

@@ -146,7 +146,7 @@ fn differences(files: Vec<[String; 2]>) -> io::Result<Differences> {
 }
 
 /// This call blocks.
-pub(super) fn compare_passwords(store: &Store, undo: &Undo) -> io::Result<()> {
+pub(super) fn compare_passwords(store: &Store, undo: &Undo) -> io::Result<BTreeSet<String>> {
     let [earlier, present] = both_files(store, undo)?;
     let [earlier, present] =
         [&earlier, &present].map(|file| ["dpkg-deb", "--fsys-tarfile", file.as_str()]);

@@ -1,6 +1,7 @@
 //! Keeps the history up to date. While nothing changes, it only holds a fingerprint of the last scan in memory.
 
 use crate::{
+    file_kinds::is_key_file,
     host_texts::Texts,
     logs::LogSizes,
     owner_search::OwnerSearch,
@@ -229,7 +230,12 @@ impl Recorder {
             history.scanned_at = history.scanned_at.max(last_scan);
         }
         if self.saved_at == Timestamp::default() {
-            history.read_again(|hash| store.has_damaged_copy(hash));
+            // Release 0.5.0 has kept no keys.
+            let may_be_key = |path: &str| path.starts_with("/etc/") || is_key_file(path);
+            history.read_again(|subject, hash| {
+                store.has_damaged_copy(hash)
+                    || (subject.path().is_some_and(may_be_key) && !store.has_copy(hash))
+            });
             history.touches.append(&mut self.touches.all);
             self.touches.all = std::mem::take(&mut history.touches);
         }
@@ -275,7 +281,7 @@ impl Recorder {
         for (subject, (text, at)) in &self.unsaved {
             let state =
                 Some(State { mode: 0o644, content: hash_of(text.as_bytes()), ..State::default() });
-            let lacks_space = !copies.add(text.as_bytes());
+            let lacks_space = !copies.add(text.as_bytes(), false);
             history.record(
                 subject,
                 Sighting { state, changed_at: at.unwrap_or(now), stamp: 0, lacks_space },

@@ -88,7 +88,7 @@ pub(super) fn plan(undo: &Undo) -> io::Result<Plan> {
             if was.as_ref().zip(is.as_ref()).is_some_and(|(a, b)| {
                 file.len() <= SETTING_BYTES_MAX && has_other_secret(&name, [a, b])
             }) {
-                return Err(io::Error::other(format!("{name} has another password")));
+                plan.passwords.insert(name.clone());
             }
             // `mv` and `rsync` keep the time of the content. A deploy may have moved it from the earlier release.
             let has_moved_in = before.is_none()

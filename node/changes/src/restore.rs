@@ -14,6 +14,7 @@ use node_system::access::{self, Writer};
 use protocol_changes::{Kind, State, Undo, other_path};
 use rustix::fs::OFlags;
 use std::{
+    collections::BTreeSet,
     fs::{self, File, Permissions},
     io::{self, Read},
     os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, PermissionsExt, fchown, lchown, symlink},
@@ -65,11 +66,11 @@ pub(super) fn is_unchanged(store: &Store, undo: &Undo) -> bool {
 }
 
 /// This call blocks.
-pub(super) fn compare_passwords(store: &Store, undo: &Undo) -> io::Result<()> {
+pub(super) fn compare_passwords(store: &Store, undo: &Undo) -> io::Result<BTreeSet<String>> {
     match undo.kind() {
         Some(Kind::Package) => packages::compare_passwords(store, undo),
         Some(Kind::Image) => images::compare_passwords(undo),
-        _ => Ok(()),
+        _ => Ok(BTreeSet::new()),
     }
 }
 

@@ -2,7 +2,10 @@
 
 use crate::{
     attributes,
-    file_kinds::{COPY_BYTES_MAX, has_key, is_key_file, is_left_out, is_packaged, is_text},
+    file_kinds::{
+        COPY_BYTES_MAX, has_hashes_of_logins, has_key, is_key_file, is_left_out, is_packaged,
+        is_text,
+    },
     git::Git,
     identity,
     store::{Store, hash_of},
@@ -342,14 +345,16 @@ impl<'a> Copies<'a> {
     }
 
     /// Returns whether it fits.
-    pub(super) fn add(&mut self, bytes: &[u8]) -> bool {
+    pub(super) fn add(&mut self, bytes: &[u8], is_key: bool) -> bool {
         if self.error.is_some() {
             return true;
         }
-        self.store.add_copy(bytes, &mut self.room, &mut self.written).unwrap_or_else(|error| {
-            self.error = Some(error);
-            true
-        })
+        self.store.add_copy((bytes, is_key), &mut self.room, &mut self.written).unwrap_or_else(
+            |error| {
+                self.error = Some(error);
+                true
+            },
+        )
     }
 
     fn sighting(&mut self, path: &str, file: &Metadata, found: &Found) -> Sighting {
@@ -363,10 +368,11 @@ impl<'a> Copies<'a> {
         let is_program = file.mode() & 0o111 != 0;
         let lacks_space = found.has_content
             && is_copied
-            && !is_key_file(path)
+            && !has_hashes_of_logins(path)
             && bytes.map_or(file.len() > COPY_BYTES_MAX, |bytes| {
-                let is_wanted = (is_program || !bytes.contains(&0)) && !has_key(&bytes);
-                is_wanted && !(has_room && self.add(&bytes))
+                let is_key = is_key_file(path) || has_key(&bytes);
+                let is_wanted = is_program || is_key || !bytes.contains(&0);
+                is_wanted && !(has_room && self.add(&bytes, is_key))
             });
         let changed_at = time_of(found.identity.unwrap_or(changed_at(file)));
         Sighting { state: Some(state), changed_at, stamp: 0, lacks_space }

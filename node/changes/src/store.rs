@@ -3,7 +3,7 @@
 //! `history.json` has the versions of all files, and the watcher knows which service has them. `copies` has the contents,
 //! named by their hashes. `undone` has both versions of each file that a step has replaced. `writing.json` names the
 //! file that a step writes in place, and `replacing.json` the container that it swaps. `owners.json` has the owner of
-//! each inode. A damaged part counts as missing.
+//! each inode, and `trial.json` the state of `hearten try`. A damaged part counts as missing.
 
 use data_encoding::HEXLOWER;
 use node_disk::{
@@ -11,6 +11,7 @@ use node_disk::{
     file_names::path_of,
 };
 use node_system::facts::{filesystems, service_memory::ServiceMemory};
+use parking_lot::Mutex;
 use protocol_changes::{
     ContainerVersion, History, Kind, PackageDisk, Services, State, Undo, other_path,
 };
@@ -37,6 +38,11 @@ const SYNCED_SINGLY_MAX: usize = 32;
 
 const VERSION: u32 = 1;
 
+/// The copy of a key has this ending, and is never read as a text.
+const KEY: &str = ".key";
+
+const FOUND_MAX: usize = 20;
+
 /// The rest of 64 MiB is for the new history while it is written, and for the next undo.
 const BYTES_MAX: u64 = 52 << 20;
 
@@ -51,7 +57,10 @@ const UNDONE_BYTES_MAX: u64 = 3 * UNDO_BYTES_MAX;
 const UNDONE_KEPT_FOR: Duration = Duration::from_secs(30 * 86_400);
 
 #[derive(Debug, Clone)]
-pub struct Store(PathBuf, Arc<ServiceMemory>);
+pub struct Store(PathBuf, Arc<ServiceMemory>, Arc<Mutex<FoundPasswords>>);
+
+/// For the latest undos of packages and images, the files with another password. A new agent searches again.
+type FoundPasswords = Vec<(Undo, BTreeSet<String>)>;
 
 #[derive(Serialize, Deserialize)]
 struct Stored<T> {
@@ -92,7 +101,7 @@ impl Store {
     }
 
     pub(super) fn with(data: &Path, memory: Arc<ServiceMemory>) -> Self {
-        Self(data.join("changes"), memory)
+        Self(data.join("changes"), memory, Arc::default())
     }
 
     pub(super) fn memory(&self) -> &ServiceMemory {
@@ -101,6 +110,16 @@ impl Store {
 
     pub(super) fn services(&self) -> Services {
         self.1.ask(Watch::files)
+    }
+
+    pub(super) fn found_passwords(&self, undo: &Undo) -> BTreeSet<String> {
+        self.2.lock().iter().find(|it| it.0 == *undo).map(|it| it.1.clone()).unwrap_or_default()
+    }
+
+    pub(super) fn note_passwords(&self, undo: Undo, files: BTreeSet<String>) {
+        let mut all = self.2.lock();
+        all.insert(0, (undo, files));
+        all.truncate(FOUND_MAX);
     }
 
     /// Tells the watcher what differs from its own record.
@@ -164,7 +183,17 @@ impl Store {
 
     fn copy_path(&self, hash: &str) -> Option<PathBuf> {
         let is_hash = hash.len() == 64 && hash.chars().all(|c| c.is_ascii_hexdigit());
-        is_hash.then(|| self.0.join("copies").join(hash))
+        let path = is_hash.then(|| self.0.join("copies").join(hash))?;
+        Some(path.with_file_name(format!("{hash}{KEY}"))).filter(|it| it.exists()).or(Some(path))
+    }
+
+    pub(super) fn has_copy(&self, hash: &str) -> bool {
+        self.copy_path(hash).is_some_and(|it| it.exists())
+    }
+
+    /// Like [`Self::copy`], but `None` for a key.
+    pub(super) fn copy_unless_key(&self, hash: &str) -> Option<Vec<u8>> {
+        self.copy(hash).filter(|_| self.copy_path(hash).is_some_and(|it| it.extension().is_none()))
     }
 
     /// `None` if it is missing or damaged.
@@ -174,7 +203,7 @@ impl Store {
 
     /// As after a power failure. A file that needs no copy has none.
     pub(super) fn has_damaged_copy(&self, hash: &str) -> bool {
-        self.copy_path(hash).is_some_and(|it| it.exists()) && self.copy(hash).is_none()
+        self.has_copy(hash) && self.copy(hash).is_none()
     }
 
     /// Returns when these copies are on the disk.
@@ -190,7 +219,7 @@ impl Store {
     /// Returns `false` if it doesn't fit into `room`. `written` gets the file of a new copy.
     pub(super) fn add_copy(
         &self,
-        bytes: &[u8],
+        (bytes, is_key): (&[u8], bool),
         room: &mut u64,
         written: &mut Vec<PathBuf>,
     ) -> io::Result<bool> {
@@ -198,6 +227,7 @@ impl Store {
         let Some(path) = self.copy_path(&hash).filter(|_| self.copy(&hash).is_none()) else {
             return Ok(true);
         };
+        let path = if is_key { path.with_file_name(hash + KEY) } else { path };
         let size = u64::try_from(bytes.len()).unwrap_or(u64::MAX).next_multiple_of(4_096);
         let Some(left) = room.checked_sub(size) else { return Ok(false) };
         *room = left;
@@ -228,7 +258,11 @@ impl Store {
             }
         }
         for entry in fs::read_dir(self.0.join("copies")).into_iter().flatten().flatten() {
-            if !entry.file_name().to_str().is_some_and(|name| kept.contains(name)) {
+            if !entry
+                .file_name()
+                .to_str()
+                .is_some_and(|name| kept.contains(name.trim_end_matches(KEY)))
+            {
                 fs::remove_file(entry.path())?;
             }
         }

@@ -124,6 +124,7 @@ pub(crate) struct HostParts {
     /// Each undo holds it from its first look to its result, and takes it before `turn_to_act`.
     /// Otherwise, one would take the restart of another for its own harm.
     pub(crate) turn_to_undo: tokio::sync::Mutex<()>,
+    pub(crate) trial: crate::changes::state::TrialState,
 }
 
 /// What the checks of this host share between their runs.

@@ -27,6 +27,7 @@ pub(super) static PAGES: &[Page] = &pages![
     "guides/healing.md"
     "guides/risks.md"
     "guides/changes.md"
+    "guides/trials.md"
     "guides/bad-changes.md"
     "guides/lockouts.md"
     "guides/troubleshooting.md"
@@ -104,6 +105,7 @@ const ALIASES: &[(&str, &str, Option<&str>)] = &[
     ("silent-host", "silent-hosts", None),
     ("storms", "silent-hosts", Some("Storms")),
     ("traefik", "compose", None),
+    ("try", "trials", None),
     ("undo", "changes", Some("Undo by hand")),
     ("variables", "settings", Some("Variables")),
     ("without-quorum", "limits-and-maintenance", Some("Repair a host without a quorum")),

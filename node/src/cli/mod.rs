@@ -91,6 +91,7 @@ mod streams;
 mod tests;
 mod top;
 mod track_record;
+mod trial;
 mod undo;
 mod update_hooks;
 mod upgrade;
@@ -165,6 +166,7 @@ const fn is_about_this_machine(command: &Command) -> bool {
             | Command::Job { command: JobCommand::Run { .. } }
             | Command::Changes(_)
             | Command::Undo(_)
+            | Command::Try(_)
             | Command::Hold { command: HoldCommand::Hook { .. } }
             | Command::Help { .. }
             | Command::Guard(_)
@@ -249,6 +251,7 @@ fn carry_out(session: &Session, command: Command, log_format: LogFormat) -> Resu
         Command::Ignore(options) => ignore::run(session, options)?,
         Command::Changes(options) => changes::run(session.data(), &options)?,
         Command::Undo(options) => undo::run(session.data(), &options)?,
+        Command::Try(options) => return trial::run(session.data(), &options),
         Command::Power { command: PowerCommand::Add(options) } => power::add(session, options)?,
         Command::Hold { command } => match command {
             HoldCommand::List { here, shown } => holds::list(session, here, shown)?,

@@ -5,7 +5,7 @@ use clap::Command;
 /// These come first, and are not repeated under their tasks.
 const DAILY: [(&str, &str); 3] = [
     ("See what is up", "status top incident changes"),
-    ("Steer repairs", "approve deny undo pause unpause"),
+    ("Steer repairs", "approve deny undo try pause unpause"),
     ("Choose services", "watch unwatch ignore apply"),
 ];
 

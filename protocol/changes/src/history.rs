@@ -17,11 +17,8 @@ use std::{
 const VERSIONS_MAX: usize = 10;
 const KEPT_FOR: Duration = Duration::from_secs(30 * 86_400);
 
-/// The list of so many files is too long for an undo, so none takes back only a part of them.
+/// Each comparison reads two copies, and a failure must not wait for those of a whole deploy.
 pub(crate) const FILES_COMPARED_MAX: usize = 60;
-
-/// A removed folder only returns if it had fewer entries.
-pub(crate) const ENTRIES_MAX: usize = 200;
 
 /// The time of an inode and that of its touch differ by less than this.
 const SAME_WRITE: Duration = Duration::from_secs(5);
@@ -96,12 +93,15 @@ impl History {
         self.entries.get(subject).is_some_and(|entry| entry.stamp == stamp)
     }
 
-    /// The next scan reads each file whose current version has one of these hashes.
-    pub fn read_again(&mut self, is_meant: impl Fn(&str) -> bool) {
-        for entry in self.entries.values_mut() {
+    /// The next scan reads each file whose current version has such a subject and hash.
+    pub fn read_again(&mut self, is_meant: impl Fn(&Subject, &str) -> bool) {
+        for (subject, entry) in &mut self.entries {
             let current = entry.versions.last().and_then(|it| it.state.as_ref());
-            entry.stamp =
-                if current.is_some_and(|it| is_meant(&it.content)) { 0 } else { entry.stamp };
+            entry.stamp = if current.is_some_and(|it| is_meant(subject, &it.content)) {
+                0
+            } else {
+                entry.stamp
+            };
         }
     }
 
@@ -210,7 +210,7 @@ impl History {
             })?;
         let folder = top.subject.to_string();
         let inner = self.subjects().filter(|it| it.path().is_some_and(|it| is_below(it, &folder)));
-        Some([top].into_iter().chain(inner.filter_map(with_it).take(ENTRIES_MAX)).collect())
+        Some([top].into_iter().chain(inner.filter_map(with_it)).collect())
     }
 
     /// The time of the oldest one among so many of the latest changes.

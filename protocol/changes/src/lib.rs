@@ -8,11 +8,13 @@
 //!   `literals` hides quoted texts, and `host_texts` leaves out what is no change.
 //! - `values` says what may be a password, and `passwords` hides those of a service. `visitors` hides its clients.
 //! - `log_lines` finds the new errors of a service, and `naming` the changes that they refer to.
-//! - `suspects` chooses changes by their time, and `pointers` by the errors. `ranking` turns all this into a `diagnosis`.
-//! - `way_back` decides what an undo takes back, with `writers`, `credentials`, `owners` and `renames`, and `offer`
-//!   words that. `coverage` says in advance what could go back.
-//!   `releases` does so for a deploy, and `local_undo` for root's own command. `installers` has the commands for a person.
-//!   `plan` judges all that it would change, and `useless_undos` remembers those that have not helped.
+//! - `suspects` chooses changes by their time, and `pointers` by the errors. Each is `ranked`, and `ranking` turns all this into a `diagnosis`.
+//! - `way_back` chooses what goes back after a failure, `local_undo` for root's own command, and `trial` after a command.
+//!   The last two use `changes_since`. `other_edits` has those that would be loaded with it.
+//! - `planner` turns a choice into an `offer` with each `risk`, or into a `refusal`. It asks the `record`, and `writers`,
+//!   `credentials`, `owners`, `renames` and `releases`. `installers` has the commands for a person.
+//!   `plan` has all that the host would change for it, and `useless_undos` remembers those that have not helped.
+//!   `coverage` says in advance what could go back.
 //! - `definition` compares two containers, and `containers` finds the files behind an `up`, and its way back.
 //!   `kept_images` saves the images for that from a prune, and `kept_packages` the packages from apt.
 //! - `shared` names a change for other hosts, and `comparison` finds the lines in which a healthy host differs.
@@ -20,6 +22,7 @@
 //! - `lockout` decides when a change of the network has cut the host off, and what goes back.
 
 mod change;
+mod changes_since;
 pub mod comparison;
 mod containers;
 mod coverage;
@@ -38,20 +41,24 @@ mod local_undo;
 pub mod lockout;
 pub mod log_lines;
 pub mod log_quote;
-mod moved_data;
 mod naming;
 mod next_start;
 mod offer;
+mod other_edits;
 mod owners;
 mod password_parts;
 mod passwords;
 mod plan;
+mod planner;
 mod pointers;
+mod ranked;
 mod ranking;
+mod record;
 mod redaction;
+mod refusal;
 mod releases;
-mod remedy;
 mod renames;
+mod risk;
 mod service;
 mod shared;
 mod statements;
@@ -59,6 +66,7 @@ mod suspects;
 #[cfg(test)]
 mod tests;
 mod touch;
+mod trial;
 mod unloaded;
 mod useless_undos;
 mod values;
@@ -77,20 +85,22 @@ pub use history::{History, Sighting};
 pub use host_names::HostNames;
 pub use kept_images::{Image, ImageChoice, ImageHost, KeptImages};
 pub use kept_packages::{KeptPackage, PackageDisk};
-pub use local_undo::{LocalUndo, NoWayBack, Record, UndoItem, UndoPreview, UndoRequest};
+pub use local_undo::{LocalUndo, NoWayBack, UndoItem, UndoPreview, UndoRequest};
 pub use next_start::{Lack, NextStart, Outlook, OwnTest, StartHost, TestRun};
 pub use owners::{RECURSION_TAKES, is_of_same_file, is_recursive};
 pub use passwords::{Given, Passwords, places_of_parts};
-pub use plan::{Obstacle, Operation, Plan, Planner};
+pub use plan::{Obstacle, Operation, Plan, PlanOnHost};
 pub use pointers::is_read_by_all;
-pub use ranking::{Basis, Failure, Findings, ServiceNow, findings_with_plans};
+pub use ranking::{Basis, Failure, Findings, findings_with_plans};
+pub use record::{Record, ServiceNow};
 pub use renames::other_path;
+pub use risk::Risk;
 pub use service::{Mentions, Role, Root, Scope, Service, Services};
 pub use suspects::earlier;
 pub use touch::{Author, Touch, TouchKind, UNDO_UNIT};
+pub use trial::{Caller, TrialCommand, TrialReach, TrialUndo};
 pub use unloaded::{LoadTimes, NewerFile, NextLoad};
 pub use useless_undos::UselessUndos;
 pub use values::{is_code, shown_command};
 pub use version::{Kind, State, Subject};
 pub use visitors::{ServerAddresses, without_private_parts};
-pub use way_back::other_edit;

@@ -3,21 +3,20 @@
 //! Its preview has the real lines of the files. It must never leave the host.
 
 use crate::{
-    change::{Change, Host, Relations},
+    change::Change,
     diagnosis::Undo,
     events::PAUSE_MAX,
-    history::{History, target_of},
-    installers::command_for,
-    offer::in_order,
-    plan::Planner,
-    ranking::ServiceNow,
-    releases::install_command,
-    service::{Service, Services, is_below},
+    history::target_of,
+    offer::{UndoPlan, in_order},
+    plan::PlanOnHost,
+    ranked::{Origin, Ranked},
+    record::{Record, ServiceNow},
+    refusal::{MustNot, Refusal},
+    risk::Risk,
+    service::{Service, is_below},
     suspects::earlier,
     touch::Author,
-    values::is_code,
     version::{Kind, State, Subject},
-    writers::{is_known_setting, is_written},
 };
 use protocol_types::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -97,69 +96,53 @@ impl fmt::Display for NoWayBack {
     }
 }
 
-/// The record of a host.
-#[derive(Clone, Copy)]
-pub struct Record<'a> {
-    pub history: &'a History,
-    pub services: &'a Services,
-    pub host: &'a dyn Host,
-    pub relations: &'a dyn Relations,
-    pub planner: Planner<'a>,
-}
-
-struct Choice<'a> {
+struct Targets<'a> {
     record: Record<'a>,
     services: Vec<(&'a String, &'a Service)>,
     paths: Vec<String>,
-    with_passwords: bool,
 }
 
 impl Record<'_> {
-    /// `states` has the services that would load it, as far as they are known.
+    /// The involved services are those that would load it, as far as they are known.
     pub fn local_undo(
         self,
         request: &UndoRequest,
-        states: &[ServiceNow],
+        on_host: PlanOnHost<'_>,
     ) -> Result<LocalUndo, NoWayBack> {
-        let choice = Choice::of(self, request)?;
+        let everyone = self.with_idle_services();
+        let targets = Targets::of(Record { involved: &everyone, ..self }, request)?;
         let to =
-            request.to.or_else(|| choice.before_latest_change()).ok_or(NoWayBack::Unchanged)?;
+            request.to.or_else(|| targets.before_latest_change()).ok_or(NoWayBack::Unchanged)?;
         let (mut all, mut items, mut spared) = (Vec::new(), Vec::new(), BTreeSet::new());
-        for change in choice.changes_since(to) {
-            for undo in choice.undos_of(&change) {
-                let mut item = choice.item(&change, &undo);
-                if item.stays.is_none() {
-                    all.extend([undo].into_iter().chain(change.exceptions.iter().cloned()));
-                    for now in states.iter().filter(|it| choice.has_loaded_neither(it, &change)) {
-                        spared.insert(now.name.clone());
-                        item.notes.push(format!(
-                            "{} goes on as it is, because it has loaded neither version. \
-                             For the one that it has loaded, add --to {}",
-                            now.name, now.loaded_at
-                        ));
-                    }
+        let record = Record { passed_at: to, ..targets.record };
+        let changes = record.changes_since(to, |it| targets.covers(it));
+        for one in record.as_wholes(changes, |it| targets.candidates(it)) {
+            let plan = record.plan(std::slice::from_ref(&one), on_host);
+            let mut item = targets.item(&one, &plan, request.with_passwords);
+            if let (Ok(plan), None) = (plan, &item.stays) {
+                all.extend(plan.all);
+                for now in
+                    self.involved.iter().filter(|it| targets.has_loaded_neither(it, &one.change))
+                {
+                    spared.insert(now.name.clone());
+                    item.notes.push(format!(
+                        "{} goes on as it is, because it has loaded neither version. \
+                         For the one that it has loaded, add --to {}",
+                        now.name, now.loaded_at
+                    ));
                 }
-                items.push(item);
             }
+            items.push(item);
         }
         if items.is_empty() {
             return Err(NoWayBack::Unchanged);
         }
         let undo = in_order(all);
-        let names = |has: &dyn Fn(&Service, &Undo) -> bool| {
-            let is_its = |name: &String, service: &Service, it: &Undo| match it.kind() {
-                Some(Kind::Image) => it.path == *name,
-                Some(Kind::Package) => self.host.is_package_of(&it.path, service),
-                _ => has(service, it),
-            };
-            let all = self.services.iter();
-            let own = all.filter(|(name, service)| {
-                !spared.contains(*name) && undo.iter().any(|it| is_its(name, service, it))
-            });
-            Vec::from_iter(own.map(|(name, _)| name.clone()))
-        };
-        let loads = names(&|service, it| !it.keeps_content() && !service.only_accesses(&it.path));
-        let services = names(&|service, it| service.role_of(&it.path).is_some());
+        let [loads, services] = [true, false].map(|loads| {
+            Vec::from_iter(
+                self.users_of(&undo, loads).into_iter().filter(|it| !spared.contains(it)),
+            )
+        });
         let preview = UndoPreview { change: Undo::digest(&undo), to, items, loads };
         Ok(LocalUndo { undo, services, preview, spared })
     }
@@ -169,7 +152,7 @@ fn is_by_hearten(change: &Change) -> bool {
     change.author.as_ref().is_some_and(Author::is_hearten)
 }
 
-impl<'a> Choice<'a> {
+impl<'a> Targets<'a> {
     fn of(record: Record<'a>, request: &UndoRequest) -> Result<Self, NoWayBack> {
         let (mut services, mut paths) = (Vec::new(), Vec::new());
         for target in &request.targets {
@@ -190,7 +173,7 @@ impl<'a> Choice<'a> {
             paths.extend(link.map(|it| target_of(target, &it.content)));
             paths.push(target.clone());
         }
-        Ok(Self { record, services, paths, with_passwords: request.with_passwords })
+        Ok(Self { record, services, paths })
     }
 
     fn covers(&self, subject: &Subject) -> bool {
@@ -209,9 +192,12 @@ impl<'a> Choice<'a> {
     /// Data comes all the time, so it doesn't count. An undo always counts as a separate change.
     fn before_latest_change(&self) -> Option<Timestamp> {
         let mut all = self.record.history.changes_since(Timestamp::default(), self.record.host);
-        all.retain(|it| self.covers(&it.subject) && !self.undos_of(it).is_empty());
-        if all.iter().any(|it| self.reason_to_keep(it).is_none()) {
-            all.retain(|it| self.reason_to_keep(it).is_none());
+        all.retain(|it| self.covers(&it.subject) && !self.candidates(it).is_empty());
+        let is_data =
+            |one: &Ranked| one.change.undo().is_some_and(|it| self.record.may_be_data(one, &it));
+        let is_setting = |it: &Change| !self.candidates(it).iter().any(is_data);
+        if all.iter().any(is_setting) {
+            all.retain(is_setting);
         }
         let (mut first, mut seen) = (all.first()?, BTreeSet::new());
         for change in &all {
@@ -225,120 +211,16 @@ impl<'a> Choice<'a> {
         Some(earlier(first.at, Duration::from_millis(1)))
     }
 
-    /// Without those that go back with a release, a package or a folder.
-    fn changes_since(&self, to: Timestamp) -> Vec<Change> {
-        let Record { history, services, host, relations, .. } = self.record;
-        let own = history.subjects().filter(|it| self.covers(it));
-        let mut all: Vec<Change> = Vec::new();
-        for change in own.filter_map(|it| history.change_since(it, to, host)) {
-            if !all.iter().any(|it| it.has_given_away(&change)) {
-                all.push(history.given_away_with(&change, to, (host, relations)).unwrap_or(change));
-            }
-        }
-        let of_host = all.iter().filter(|it| it.subject == Subject::Packages);
-        let packaged =
-            of_host.flat_map(|it| self.undos_of(it)).flat_map(|it| host.files_of(&it.path));
-        let packaged = BTreeSet::from_iter(packaged);
-        let releases = all.iter().filter(|it| services.values().any(|one| it.is_release_of(one)));
-        let releases = Vec::from_iter(releases.cloned());
-        all.retain(|change| {
-            let path = change.subject.path().unwrap_or_default();
-            let has_brought = |release: &Change| {
-                release.subject != change.subject
-                    && (release.checkout().is_none() || change.at <= release.at.plus(PAUSE_MAX))
-                    && release.release_folders().iter().flatten().any(|top| is_below(path, top))
-            };
-            !packaged.contains(path) && !releases.iter().any(has_brought)
-        });
-        all
-    }
-
-    fn undos_of(&self, change: &Change) -> Vec<Undo> {
-        match &change.subject {
-            // The files in a new folder are changes of their own.
-            Subject::File(_) if change.kinds() == [None, Some(Kind::Folder)] => Vec::new(),
-            Subject::File(_) => change.undo().into_iter().collect(),
-            Subject::Container(name) => {
-                Vec::from_iter(change.container_states().map(|[good, now]| Undo {
-                    path: name.clone(),
-                    good: Some(good),
-                    replaced: Some(now),
-                }))
-            }
-            Subject::Packages => {
-                let is_own = |name: &&str| {
-                    self.services.iter().any(|(_, it)| self.record.host.is_package_of(name, it))
-                };
-                let names = BTreeSet::from_iter(change.packages()).into_iter().filter(is_own);
-                let own = names.filter_map(|name| change.undo_of_package(name));
-                in_order(
-                    own.flat_map(|it| change.with_siblings(&it, self.record.relations)).collect(),
-                )
-            }
-            Subject::Firewall | Subject::Mounts => Vec::new(),
-        }
-    }
-
-    /// Why the earlier content of a file could lose data.
-    fn reason_to_keep(&self, change: &Change) -> Option<&'static str> {
-        let Record { history, services, .. } = self.record;
-        let path = change.subject.path().filter(|_| !change.keeps_content())?;
-        if services.values().any(|it| it.written.contains(path)) {
-            return Some("a service writes it, so it is data");
-        }
-        let mut owners = services.values().filter(|it| it.role_of(path).is_some());
-        let keeps_changing = |it: &Service| {
-            let since = it.loads().last().copied().unwrap_or_default();
-            is_written(history, Some(it), &change.subject, [since, change.at])
+    fn candidates(&self, change: &Change) -> Vec<Ranked> {
+        let is_named = self.paths.iter().any(|it| change.subject.path() == Some(it));
+        let has_package = |name: &str| {
+            self.services.iter().any(|(_, it)| self.record.host.is_package_of(name, it))
         };
-        let has_code = || {
-            let mut all = history.subjects().filter_map(Subject::path);
-            change.kinds()[0] == Some(Kind::Folder)
-                && all.any(|it| is_below(it, path) && is_code(it))
-        };
-        let is_setting = path.starts_with("/etc/")
-            || owners.clone().any(|it| is_known_setting(it, path) || change.is_release_of(it))
-            || change.kinds().contains(&Some(Kind::Dependencies))
-            || change.checkout().is_some()
-            || (is_code(path) && (change.before.is_some() || change.is_by_hand))
-            || (change.is_by_hand && change.kinds() == [Some(Kind::File); 2])
-            || has_code();
-        let is_sure = self.paths.iter().any(|it| it == path)
-            || is_by_hearten(change)
-            || (is_setting && (change.is_by_hand || !owners.any(keeps_changing)));
-        (!is_sure).then_some("it may be data; if it isn't, add its path to the command")
-    }
-
-    /// Returns what else the undo does, or else why it must not run.
-    fn plan(&self, change: &Change, undo: &Undo) -> Result<Option<String>, String> {
-        let Record { services, host, planner, .. } = self.record;
-        let is_package = undo.kind() == Some(Kind::Package);
-        let all = match is_package {
-            true => change.with_siblings(undo, self.record.relations),
-            false => [undo.clone()].into_iter().chain(change.exceptions.iter().cloned()).collect(),
-        };
-        let keeps_data = |(name, it): (&String, &Service)| {
-            it.keeps_data
-                && match undo.kind() {
-                    Some(Kind::Image) => *name == undo.path && change.has_other_image(),
-                    Some(Kind::Package) => all.iter().any(|one| host.is_package_of(&one.path, it)),
-                    _ => false,
-                }
-        };
-        if let Some(reason) = self.reason_to_keep(change) {
-            return Err(reason.to_owned());
-        } else if services.iter().any(keeps_data) {
-            return Err("an older program can damage the data of a newer one".to_owned());
-        } else if change.kinds().contains(&Some(Kind::Dependencies)) && !change.keeps_content() {
-            let command = command_for(change).map(|it| format!(": {it}")).unwrap_or_default();
-            return Err(format!("only its installer can bring it back{command}"));
-        }
-        let plan = planner(&all).map_err(|why| {
-            let command = is_package.then(|| install_command(&all, host)).flatten();
-            command.map_or(why.to_string(), |it| format!("{why}; to go back by hand, run `{it}`"))
-        })?;
-        let all = Vec::from_iter(plan.effect_sentences().into_iter().chain(plan.place_sentence()));
-        Ok((!all.is_empty()).then(|| all.join(". ")))
+        self.record.candidates(
+            change,
+            if is_named { Origin::Path } else { Origin::Target },
+            has_package,
+        )
     }
 
     /// Whether it runs with neither version of this file.
@@ -356,36 +238,36 @@ impl<'a> Choice<'a> {
             && !State::is_same(loaded.as_ref(), change.before.as_ref())
     }
 
-    fn item(&self, change: &Change, undo: &Undo) -> UndoItem {
-        let (host, is_package) = (self.record.host, undo.kind() == Some(Kind::Package));
-        let all = [undo].into_iter().chain(&change.exceptions);
-        let gains = BTreeSet::from_iter(all.flat_map(|it| it.who_gains_access(host)));
-        let has_password = match &change.subject {
-            Subject::Container(_) => change.has_new_credentials(),
-            Subject::File(_) if change.keeps_content() => {
-                !gains.is_empty() && change.is_of_secrets(host)
-            }
-            Subject::File(_) => {
-                change.may_touch_credentials(true, host)
-                    || (change.after.is_none() && change.lists_logins())
-            }
-            Subject::Packages | Subject::Firewall | Subject::Mounts => false,
-        };
-        let (effects, stays) = match self.plan(change, undo) {
-            Ok(_) if has_password && !self.with_passwords => (
-                None,
-                Some(
-                    "it may have got another password, key or list of users; add --passwords"
-                        .to_owned(),
-                ),
-            ),
-            Ok(effects) => (effects, None),
-            Err(why) => (None, Some(why)),
+    fn why_it_stays(&self, one: &Ranked, refusal: &Refusal) -> String {
+        let path = one.change.subject.path().unwrap_or_default();
+        if self.record.services.values().any(|it| it.written.contains(path)) {
+            "a service writes it, so it is data".to_owned()
+        } else if [MustNot::MayBeData.into(), MustNot::UnknownWriter.into()].contains(&refusal.why)
+        {
+            "it may be data; if it isn't, add its path to the command".to_owned()
+        } else {
+            refusal.with_advice()
+        }
+    }
+
+    fn item(
+        &self,
+        one: &Ranked,
+        plan: &Result<UndoPlan, Refusal>,
+        with_passwords: bool,
+    ) -> UndoItem {
+        let (change, package) = (&one.change, one.word.as_deref());
+        let has_password = plan.as_ref().is_ok_and(UndoPlan::has_credentials);
+        let stays = match plan {
+            Ok(_) => (has_password && !with_passwords).then(|| {
+                "it may have got another password, key or list of users; add --passwords".to_owned()
+            }),
+            Err(refusal) => Some(self.why_it_stays(one, refusal)),
         };
         let texts = match &change.subject {
             Subject::File(_) => change.texts.clone(),
-            _ if is_package => None,
-            Subject::Container(_) | Subject::Packages | Subject::Firewall | Subject::Mounts => {
+            Subject::Packages => None,
+            Subject::Container(_) | Subject::Firewall | Subject::Mounts => {
                 Some([&change.removed, &change.added].map(|it| it.join("\n") + "\n"))
             }
         };
@@ -393,27 +275,31 @@ impl<'a> Choice<'a> {
             texts.map(|[good, now]| TextDiff::from_lines(&now, &good).unified_diff().to_string());
         let links = change.kinds().contains(&Some(Kind::Link));
         let summary = match &diff {
-            _ if is_package => change.summary(Some(&undo.path)),
+            _ if package.is_some() => change.summary(package),
             Some(_) if !links => change.access.join(", "),
             Some(_) | None => change.summary(None),
         };
-        let notes = [
-            (!summary.is_empty()).then(|| format!("The change was: {summary}")),
-            undo.is_recursive().then(|| {
+        let mut notes =
+            Vec::from_iter((!summary.is_empty()).then(|| format!("The change was: {summary}")));
+        if let (Ok(plan), None) = (plan, &stays) {
+            notes.extend(
+                plan.all.iter().filter_map(Undo::rename_text).map(|it| format!("It would {it}")),
+            );
+            notes.extend(plan.all.iter().any(Undo::is_recursive).then(|| {
                 "All that is in it gets its owner back too, except perhaps its newest files"
                     .to_owned()
-            }),
-            (!gains.is_empty()).then(|| {
-                format!("The undo gives {} access again", Vec::from_iter(gains).join(" and "))
-            }),
-            effects,
-        ];
+            }));
+            notes.extend(Risk::sentences(&plan.risks));
+            notes.extend(
+                plan.effects.effect_sentences().into_iter().chain(plan.effects.place_sentence()),
+            );
+        }
         UndoItem {
-            subject: if is_package { format!("the package {}", undo.path) } else { change.name() },
+            subject: one.name(),
             kind: change.verb().trim_start_matches("was ").to_owned(),
             at: change.at,
             author: change.author.as_ref().map(ToString::to_string),
-            notes: notes.into_iter().flatten().collect(),
+            notes,
             diff: diff.unwrap_or_default(),
             has_password,
             stays,

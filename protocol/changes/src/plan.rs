@@ -12,7 +12,7 @@ const NAME_CHARACTERS_MAX: usize = 40;
 const LINES_MAX: usize = 49;
 
 /// Computes the plan of a whole undo on the host.
-pub type Planner<'a> = &'a dyn Fn(&[Undo]) -> Result<Plan, Obstacle>;
+pub type PlanOnHost<'a> = &'a dyn Fn(&[Undo]) -> Result<Plan, Obstacle>;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Operation {
@@ -42,6 +42,8 @@ pub struct Plan {
     pub guests: BTreeSet<String>,
     /// The replaced containers that someone has stopped. They are not started.
     pub stopped: BTreeSet<String>,
+    /// The files in which an earlier password or key would return.
+    pub passwords: BTreeSet<String>,
 }
 
 /// Why an undo is declined.
@@ -119,12 +121,13 @@ impl Plan {
         self.kept_in.as_ref().map(|it| format!("The present version stays in {it}"))
     }
 
-    /// Adds the plan of another container.
+    /// Adds the plan of another part of the same undo.
     pub fn merge(&mut self, other: Self) {
         self.effects.extend(other.effects);
         self.starts.extend(other.starts);
         self.guests.extend(other.guests);
         self.stopped.extend(other.stopped);
+        self.passwords.extend(other.passwords);
         self.kept_in = self.kept_in.take().or(other.kept_in);
     }
 

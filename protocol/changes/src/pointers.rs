@@ -3,9 +3,10 @@
 use crate::{
     change::Change,
     naming::{words, words_of_file},
+    ranked::Link,
     ranking::Failure,
     service::{Service, is_below},
-    suspects::{Link, UNNAMED_WITHIN},
+    suspects::{ONE_CHANGE_WITHIN, UNNAMED_WITHIN, earlier},
     version::Subject,
 };
 use std::collections::BTreeSet;
@@ -40,7 +41,7 @@ impl Failure<'_> {
         };
         self.history.subjects().filter_map(move |subject| {
             let path = subject.path().filter(|it| !is_read_by_all(it) && !is_copy(it))?;
-            self.known().find_map(|(_, service)| service.role_of(path))?;
+            self.record().known().find_map(|(_, service)| service.role_of(path))?;
             self.host.text(&self.history.current(subject)?.content)
         })
     }
@@ -55,7 +56,13 @@ impl Failure<'_> {
         });
         let gained =
             change.texts.as_ref().map(|[_, after]| words_of_file(after)).unwrap_or_default();
-        for text in others.filter_map(|it| self.host.text(&self.history.current(it)?.content)) {
+        // One command may have put the same word into several files.
+        let before = earlier(change.began_at, ONE_CHANGE_WITHIN);
+        let text_before = |subject| {
+            let (versions, place) = self.history.versions_at(subject, before);
+            self.host.text(&versions.get(place)?.state.as_ref()?.content)
+        };
+        for text in others.filter_map(text_before) {
             let known = words_of_file(&text);
             new.retain(|word| !(gained.contains(word) && known.contains(word)));
         }
@@ -144,9 +151,9 @@ impl Failure<'_> {
     }
 
     fn rule_or_mount(&self, change: &Change) -> Option<String> {
-        let ports = self.known().flat_map(|(_, service)| service.ports.clone()).collect();
+        let ports = self.record().known().flat_map(|(_, service)| service.ports.clone()).collect();
         let is_used = |point: &&str| {
-            let mut roots = self.known().flat_map(|(_, service)| &service.roots);
+            let mut roots = self.record().known().flat_map(|(_, service)| &service.roots);
             roots.any(|root| root.path == *point || is_below(&root.path, point))
         };
         change

@@ -9,13 +9,16 @@ use crate::{
     history::{FILES_COMPARED_MAX, History},
     host_names::HostNames,
     passwords::{Given, Passwords},
-    plan::{Obstacle, Plan, Planner},
-    service::{Service, Services},
-    suspects::{Link, Ranked, UNNAMED_WITHIN, earlier},
-    version::Subject,
+    plan::{Obstacle, Plan, PlanOnHost},
+    ranked::{Link, Ranked},
+    record::{Record, ServiceNow},
+    refusal::Refusal,
+    risk::Risk,
+    service::Services,
+    suspects::{UNNAMED_WITHIN, earlier},
 };
 use protocol_documents::redaction::without_passwords;
-use protocol_story::{Cause, ChangeKind, HostFindings, NamedChange};
+use protocol_story::{Cause, ChangeKind, HostFindings, NamedChange, Remedy};
 use protocol_types::{
     shared_change::{EditId, Packages},
     time::Timestamp,
@@ -26,29 +29,8 @@ use std::{collections::BTreeSet, time::Duration};
 /// A check can pass for this long after the fault.
 const NOTICED_WITHIN: Duration = Duration::from_secs(120);
 
-const CHANGES_MAX: usize = 20;
-
-/// The state of a service at the time of the failure.
-#[derive(Debug, Clone, Default)]
-pub struct ServiceNow {
-    pub name: String,
-    /// When it has ended. `None` if it runs.
-    pub down_since: Option<Timestamp>,
-    /// Its latest start or reload, or the attempt at one.
-    pub loaded_at: Timestamp,
-    /// It runs with its earlier settings, because its latest reload has failed.
-    pub has_rejected_reload: bool,
-    /// Its new lines, and the part of them that says most.
-    pub lines: Vec<String>,
-    pub quote: Option<String>,
-    /// The environment and arguments of its latest runs.
-    pub given: Vec<Given>,
-    /// When it has started lately, and when someone has stopped, restarted or reloaded it. Oldest first.
-    pub starts: Vec<Timestamp>,
-    pub orders: Vec<Timestamp>,
-    /// A sentence about what its workers wait for, or about the job that has stopped it.
-    pub waiting: Option<String>,
-}
+/// Another host takes 20 differences, and the list of all files is one of them.
+const CHANGES_MAX: usize = 19;
 
 pub struct Failure<'a> {
     pub history: &'a History,
@@ -109,8 +91,15 @@ fn masked(passwords: &Passwords, text: String) -> String {
 }
 
 /// Like [`Failure::findings`], but it also says what an undo would touch, or why it can't.
-pub fn findings_with_plans(failure: &Failure<'_>, planner: Planner<'_>) -> Findings {
-    failure.findings_with(planner)
+pub fn findings_with_plans(failure: &Failure<'_>, on_host: PlanOnHost<'_>) -> Findings {
+    failure.findings_with(on_host)
+}
+
+impl<'a> Failure<'a> {
+    pub(crate) const fn record(&self) -> Record<'a> {
+        let Self { history, services, host, relations, involved, passed_at, .. } = *self;
+        Record { history, services, host, relations, involved, passed_at }
+    }
 }
 
 impl Failure<'_> {
@@ -126,27 +115,34 @@ impl Failure<'_> {
         })
     }
 
-    fn findings_with(&self, planner: Planner<'_>) -> Findings {
+    fn findings_with(&self, on_host: PlanOnHost<'_>) -> Findings {
         let (focus, passwords) = (self.focus(), self.passwords());
         let mut ranked = self.ranked(focus);
         let best = ranked.first().map(|one| one.link);
         let has_quote = focus.is_some_and(|place| self.involved[place].quote.is_some());
         let is_named = best == Some(Link::InError) || (best == Some(Link::InLog) && !has_quote);
         ranked.retain(|one| !is_named || Some(one.link) == best);
-        let way_back = self.unless_data_has_moved(self.way_back(&ranked, is_named, planner));
-        let undo = way_back.undo();
+        let (mut plan, mut refusal, mut is_guess) = (None, None, false);
+        match self.way_back(&ranked, is_named, on_host) {
+            Some(Ok((mut choice, found))) => {
+                choice
+                    .all
+                    .retain(|one| ranked.iter().all(|it| it.change.subject != one.change.subject));
+                ranked.append(&mut choice.all);
+                (plan, is_guess) = (Some(found), choice.is_guess);
+            }
+            Some(Err(why)) => refusal = Some(why),
+            None => {}
+        }
+        let undo = plan.as_ref().map(|it| it.all.clone()).unwrap_or_default();
         let is_undone = |one: &Ranked| {
-            let path = match &one.change.subject {
-                Subject::File(name) | Subject::Container(name) => Some(name.as_str()),
-                Subject::Packages | Subject::Firewall | Subject::Mounts => one.word.as_deref(),
-            };
-            undo.iter().any(|it| Some(it.path.as_str()) == path)
+            plan.as_ref().is_some_and(|it| it.has(&one.change.subject, one.word.as_deref()))
         };
         ranked.sort_by_key(|one| !is_undone(one));
         let is_short = !self.shortages.is_empty();
-        let by_time = ranked
-            .first()
-            .filter(|one| one.link > Link::Unproven && !one.has_worked && !self.is_new_data(one));
+        let by_time = ranked.first().filter(|one| {
+            one.link > Link::Unproven && !one.has_worked && !self.record().is_new_data(one)
+        });
         let has_change = is_named || by_time.is_some();
         let basis = if is_named || is_short {
             Basis::Proof
@@ -154,12 +150,18 @@ impl Failure<'_> {
             by_time.map_or(Basis::Nothing, |one| Basis::Time(one.change.at))
         };
         let leads = is_named || matches!(basis, Basis::Time(_));
-        let way_back = way_back.with_reason(ranked.first().filter(|_| leads));
+        let unsuspected =
+            ranked.first().filter(|_| leads).map(|it| Refusal::without_suspect(&it.change));
+        let remedy = match &plan {
+            Some(plan) => Some(Remedy::Undo(plan.offer())),
+            None => refusal.or(unsuspected).map(|it| it.remedy()),
+        };
+        let plan = plan.as_ref();
         let our_words = passwords.without_words();
         let lead = self.lead(&ranked, &passwords).filter(|_| leads).map(Cause::Change);
         let shortages = self.shortages.iter().map(|it| Cause::Shortage(our_words.hide(it.clone())));
         let hints = if leads || is_short { Vec::new() } else { self.hints(&ranked, &passwords) };
-        let mut remedy = HostFindings { causes: Vec::new(), remedy: way_back.remedy() };
+        let mut remedy = HostFindings { causes: Vec::new(), remedy };
         remedy.change_texts(|text| our_words.hide(text));
         let causes = lead.into_iter().chain(shortages).chain(self.symptoms(focus, &passwords));
         let findings = HostFindings { causes: causes.chain(hints).collect(), ..remedy };
@@ -180,14 +182,23 @@ impl Failure<'_> {
         });
         let owner = ranked.first().filter(|_| leads).and_then(|one| one.owner);
         let service = owner.or(focus).or(leads.then_some(0)).and_then(|it| self.involved.get(it));
+        // An approval of a question without this risk must not cover it: not from another host, and not from before it was found.
+        let secrets = plan.into_iter().flat_map(|it| &it.risks);
+        let secrets = secrets
+            .filter_map(|it| if let Risk::Credentials(name) = it { Some(name) } else { None });
+        let secrets = secrets.map(|it| Undo { path: it.clone(), good: None, replaced: None });
+        let shown = Vec::from_iter(undo.iter().cloned().chain(secrets));
         let diagnosis = Diagnosis {
             findings,
-            differences: differences.take(CHANGES_MAX).chain(way_back.listing()).collect(),
-            change: Undo::digest(&undo),
+            differences: differences
+                .take(CHANGES_MAX)
+                .chain(plan.and_then(|it| it.listing()))
+                .collect(),
+            change: Undo::digest(&shown),
             edit: None,
         };
         let lead = ranked.first().filter(|_| leads);
-        let edit = Undo::edit_of(&undo, &ranked, &passwords, self.hosts)
+        let edit = Undo::edit_of(&shown, &ranked, &passwords, self.hosts)
             .or_else(|| Some(lead?.edit(&passwords, self.hosts)));
         let (service, packages) =
             (service.map(|one| one.name.clone()), self.bad_packages(lead, &ranked));
@@ -195,8 +206,8 @@ impl Failure<'_> {
         Findings {
             diagnosis,
             undo,
-            first: way_back.first().cloned(),
-            needs_person: way_back.first().is_some() || way_back.has_risk(),
+            first: plan.and_then(|it| it.first.clone()),
+            needs_person: is_guess || plan.is_some_and(|it| it.needs_person()),
             service,
             basis,
             has_change,
@@ -214,7 +225,7 @@ impl Failure<'_> {
             one.link > Link::Unproven
                 && !one.has_worked
                 && one.change.at >= since
-                && !self.is_new_data(one)
+                && !self.record().is_new_data(one)
         });
         let ended = self
             .involved
@@ -226,7 +237,7 @@ impl Failure<'_> {
     }
 
     fn passwords(&self) -> Passwords {
-        let known = Vec::from_iter(self.known().map(|(_, service)| service));
+        let known = Vec::from_iter(self.record().known().map(|(_, service)| service));
         let sites = Given { names: self.sites.clone(), ..Given::default() };
         let given = Vec::from_iter(self.involved.iter().flat_map(|one| &one.given).chain([&sites]));
         Passwords::with_given(self.history, &known, &given, self.host)
@@ -244,17 +255,18 @@ impl Failure<'_> {
     fn hints(&self, ranked: &[Ranked], passwords: &Passwords) -> Vec<Cause> {
         if self.involved.is_empty() {
             return Vec::new();
-        } else if self.known().next().is_none() {
+        } else if self.record().known().next().is_none() {
             return vec![Cause::NoGoodState];
         }
-        let unloaded = ranked.iter().find(|one| !one.has_worked && !self.is_new_data(one));
+        let unloaded = ranked.iter().find(|one| !one.has_worked && !self.record().is_new_data(one));
         let since = earlier(self.passed_at, UNNAMED_WITHIN)
             .max(self.history.time_of_latest(FILES_COMPARED_MAX));
         let known = unloaded.map_or_else(
             || Cause::Unrelated(self.history.events_since(since, self.services, self.host).len()),
             |one| Cause::Unproven(self.described(one, passwords)),
         );
-        let is_own = |folder: &&String| self.known().any(|(_, it)| it.role_of(folder).is_some());
+        let is_own =
+            |folder: &&String| self.record().known().any(|(_, it)| it.role_of(folder).is_some());
         let unknown = self.history.incomplete.iter().chain(&self.history.left_out);
         let folders = Vec::from_iter(unknown.filter(is_own).take(2).cloned());
         let unrecorded = (!folders.is_empty()).then_some(Cause::Unrecorded(folders));
@@ -287,7 +299,9 @@ impl Failure<'_> {
     fn described(&self, one: &Ranked, passwords: &Passwords) -> NamedChange {
         let (change, our_words) = (&one.change, passwords.without_words());
         let name = change.name();
-        let (kind, summary, with) = match change.release_summary().filter(|_| self.is_release(one))
+        let (kind, summary, with) = match change
+            .release_summary()
+            .filter(|_| self.record().is_release(one))
         {
             Some(summary) => {
                 let files = one.parts.iter();
@@ -302,7 +316,8 @@ impl Failure<'_> {
                     change.subject.path().is_some() && change.texts.is_some() && !change.dangles;
                 let mask = if quotes_file { passwords } else { &our_words };
                 let sources = one.parts.iter().filter(|_| change.subject.path().is_none());
-                let is_renamed = change.after.is_none() && self.undo_of_rename(change).is_some();
+                let is_renamed =
+                    change.after.is_none() && self.record().undo_of_rename(change).is_some();
                 (
                     if is_renamed { ChangeKind::Renamed } else { change.kind() },
                     masked(mask, change.summary(one.word.as_deref())),
@@ -325,10 +340,5 @@ impl Failure<'_> {
         let (first, others) = ranked.split_first()?;
         let further_changes = others.iter().filter(|it| it.link >= Link::Loaded).count();
         Some(NamedChange { further_changes, ..self.described(first, passwords) })
-    }
-
-    pub(crate) fn known(&self) -> impl Iterator<Item = (usize, &Service)> {
-        let all = self.involved.iter().enumerate();
-        all.filter_map(|(place, one)| Some((place, self.services.get(&one.name)?)))
     }
 }

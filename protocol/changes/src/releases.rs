@@ -5,17 +5,18 @@ use crate::{
     credentials::has_replaced_password,
     diagnosis::Undo,
     history::target_of,
-    plan::{Obstacle, Planner},
-    ranking::Failure,
+    offer::UndoPlan,
+    ranked::Ranked,
+    record::Record,
+    refusal::{Cannot, MustNot, Refusal},
+    risk::Risk,
     service::{Service, is_below},
-    suspects::{Link, ONE_CHANGE_WITHIN, Ranked, earlier},
+    suspects::{INSTALLS_WITHIN, ONE_CHANGE_WITHIN, earlier},
     version::{Kind, State, Subject},
-    way_back::{Objection, WayBack, other_edit},
 };
 use std::collections::BTreeSet;
 
 const TITLE_CHARACTERS_MAX: usize = 40;
-pub(crate) const INSTALLS_WITHIN: std::time::Duration = std::time::Duration::from_secs(120);
 
 impl Change {
     /// The folder, if this is another commit of a checkout.
@@ -94,14 +95,15 @@ impl Change {
     }
 }
 
-/// The command that installs the earlier versions of these packages.
+/// The advice to install the earlier versions of these packages.
 pub(crate) fn install_command(all: &[Undo], host: &dyn Host) -> Option<String> {
-    let mut each = all.iter().map(|it| host.install_command(&it.path, &it.good.as_ref()?.content));
+    let packages = all.iter().filter(|it| it.kind() == Some(Kind::Package));
+    let mut each = packages.map(|it| host.install_command(&it.path, &it.good.as_ref()?.content));
     let mut command = each.next()??;
     for other in each {
         command += &format!(" {}", other?.rsplit(' ').next()?);
     }
-    Some(command)
+    Some(format!("run `{command}`. Migrations stay as they are"))
 }
 
 impl Undo {
@@ -126,94 +128,58 @@ impl Undo {
     }
 }
 
-impl Failure<'_> {
-    /// For a change that is no single file.
-    pub(crate) fn way_back_of_release(
-        &self,
-        one: &Ranked,
-        suspects: &[&Ranked],
-        planner: Planner<'_>,
-    ) -> WayBack {
-        let (change, Some(service)) = (&one.change, self.owner(one)) else { return WayBack::None };
-        let undo = match &change.subject {
-            Subject::File(_) => change.undo(),
-            Subject::Packages => one.word.as_ref().and_then(|name| change.undo_of_package(name)),
-            Subject::Container(_) => return self.way_back_of_containers(one, suspects, planner),
-            Subject::Firewall | Subject::Mounts => None,
+impl Record<'_> {
+    pub(crate) fn part_of_release(self, one: &Ranked) -> Result<UndoPlan, Refusal> {
+        let change = &one.change;
+        let (Some(undo), Some([old, new])) = (change.undo(), change.release_folders()) else {
+            return Err(Refusal::of(change.name(), Cannot::NotRecorded));
         };
-        let Some(undo) = undo else { return WayBack::None };
-        let is_package = undo.kind() == Some(Kind::Package);
-        let all = if is_package {
-            change.with_siblings(&undo, self.relations)
-        } else {
-            vec![undo.clone()]
-        };
-        let is_its = |it: &Service| {
-            if is_package {
-                all.iter().any(|undo| self.host.is_package_of(&undo.path, it))
-            } else {
-                !it.only_accesses(&undo.path)
-            }
-        };
-        // An older program may damage the files of a newer one.
-        if is_package
-            && (service.keeps_data || self.services.values().any(|it| it.keeps_data && is_its(it)))
-        {
-            return WayBack::Left(format!("the files of {}", undo.path), Objection::Data);
-        }
-        let plan = (!is_package || is_its(service)).then(|| planner(&all));
-        let Some(plan) = plan.filter(|it| !(is_package && matches!(it, Err(Obstacle::Inexact(_)))))
-        else {
-            return install_command(&all, self.host).map_or(WayBack::None, |it| {
-                WayBack::ByHand(format!("run `{it}`. Migrations stay as they are"))
-            });
-        };
-        let objection = self.objection_to_release(one, suspects).or_else(|| {
-            other_edit((self.history, self.services, self.host), self.involved, &all)
-                .map(Objection::OtherEdit)
-        });
-        let users = self
-            .known()
-            .filter(|(_, it)| is_its(it))
-            .map(|(place, _)| self.involved[place].name.clone());
-        let users = users.collect();
-        match objection.map_or(plan.map_err(Objection::Declined), Err) {
-            Ok(plan) => WayBack::Release(all, users, plan.into()),
-            Err(why) => WayBack::Left(change.name(), why),
-        }
-    }
-
-    fn objection_to_release(&self, one: &Ranked, suspects: &[&Ranked]) -> Option<Objection> {
-        let Some([old, new]) = one.change.release_folders() else {
-            // A package brings its settings along.
-            let all = self
-                .history
-                .changes_since(earlier(one.change.began_at, INSTALLS_WITHIN), self.host);
-            let mut settings =
-                all.iter().filter(|it| it.at <= one.change.at && it.name().starts_with("/etc/"));
-            let has_password = |it: &Change| {
-                it.texts.as_ref().is_some_and(|[a, b]| has_replaced_password(&it.name(), [a, b]))
-            };
-            return settings.any(has_password).then_some(Objection::Credentials);
-        };
-        let is_rival = |other: &&&Ranked| {
-            other.change.subject != one.change.subject
-                && one.link < Link::InLog
-                && other.change.kinds()[0] == Some(Kind::File)
-                && !self.is_new_data(other)
-        };
-        let mut written = self.services.values().flat_map(|it| &it.written);
-        let has_data = written.any(|path| {
-            let time = [earlier(one.change.began_at, ONE_CHANGE_WITHIN), one.change.at];
+        let has_data = self.services.values().flat_map(|it| &it.written).any(|path| {
+            let time = [earlier(change.began_at, ONE_CHANGE_WITHIN), change.at];
             is_below(path, &new)
                 && self.history.versions_within(&Subject::File(path.clone()), time) > 0
         });
-        if let Some(rival) = suspects.iter().find(is_rival) {
-            Some(Objection::Rival(rival.change.name()))
-        } else if has_data || self.changes_by_itself(one) {
-            Some(Objection::Data)
+        if has_data || (self.changes_by_itself(one) && !self.is_vouched_for(one)) {
+            Err(Refusal::of(change.name(), MustNot::MayBeData))
+        } else if self.host.is_missing(&old) {
+            Err(Refusal::of(change.name(), Cannot::ReleaseIsGone))
         } else {
-            self.host.is_missing(&old).then_some(Objection::ReleaseIsGone)
+            Ok(self.as_release(vec![undo]))
+        }
+    }
+
+    /// The `word` of this change is the name of the package.
+    pub(crate) fn part_of_package(self, one: &Ranked) -> Result<UndoPlan, Refusal> {
+        let change = &one.change;
+        let undo = one.word.as_ref().and_then(|name| change.undo_of_package(name));
+        let undo = undo.ok_or_else(|| Refusal::of(change.name(), Cannot::OfHost))?;
+        let mut plan = self.as_release(change.with_siblings(&undo, self.relations));
+        let users = self.users_of(&plan.all, true);
+        let mut services =
+            users.iter().filter_map(|it| self.services.get(it)).chain(self.owner(one));
+        if services.any(|it| it.keeps_data) {
+            return Err(Refusal::of(undo.path, MustNot::OlderProgram));
+        } else if plan.restarts.is_empty() {
+            let advice = install_command(&plan.all, self.host);
+            return Err(Refusal { advice, ..Refusal::of(change.name(), Cannot::OfHost) });
+        }
+        // A package brings its settings along.
+        let all = self.history.changes_since(earlier(change.began_at, INSTALLS_WITHIN), self.host);
+        let settings = all.iter().filter(|it| it.at <= change.at && it.name().starts_with("/etc/"));
+        let has_password = |it: &&Change| {
+            it.texts.as_ref().is_some_and(|[a, b]| has_replaced_password(&it.name(), [a, b]))
+        };
+        plan.risks.extend(settings.filter(has_password).map(|it| Risk::Credentials(it.name())));
+        Ok(plan)
+    }
+
+    fn as_release(self, all: Vec<Undo>) -> UndoPlan {
+        let users = self.users_of(&all, true).into_iter();
+        UndoPlan {
+            releases: all.iter().map(|it| it.path.clone()).collect(),
+            restarts: users.filter(|it| self.involved.iter().any(|now| now.name == *it)).collect(),
+            all,
+            ..UndoPlan::default()
         }
     }
 }

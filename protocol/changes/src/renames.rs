@@ -3,9 +3,8 @@
 use crate::{
     change::{Change, shortened},
     diagnosis::Undo,
-    ranking::Failure,
+    record::Record,
     service::is_below,
-    suspects::{Link, Ranked},
     version::Kind,
 };
 
@@ -36,27 +35,12 @@ impl Undo {
     }
 }
 
-impl Failure<'_> {
+impl Record<'_> {
     pub(crate) fn undo_of_rename(&self, change: &Change) -> Option<Undo> {
         let is_gone =
             change.after.as_ref().is_none_or(|it| it.kind == Kind::Link && change.dangles);
         let (path, before) = (change.subject.path().filter(|_| is_gone)?, change.before.as_ref()?);
         let good = self.relations.renamed(path, before, change.at)?;
         Some(Undo { path: path.to_owned(), good: Some(good), replaced: change.after.clone() })
-    }
-
-    /// The one rename among the suspects, unless another change is as likely.
-    pub(crate) fn only_rename<'a>(&self, suspects: &[&'a Ranked]) -> Option<(&'a Ranked, Undo)> {
-        let mut all =
-            suspects.iter().filter_map(|it| Some((*it, self.undo_of_rename(&it.change)?)));
-        let (one, undo) = all.next()?;
-        let is_rival = |other: &&Ranked| {
-            !other.change.subject.path().is_some_and(|path| undo.moves(path))
-                && other.link >= one.link.max(Link::Loaded)
-                && !self.is_new_data(other)
-                && !self.changes_by_itself(other)
-        };
-        (all.all(|(_, other)| undo.moves(&other.path)) && !suspects.iter().any(is_rival))
-            .then_some((one, undo))
     }
 }

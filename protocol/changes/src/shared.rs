@@ -5,10 +5,10 @@ use crate::{
     diagnosis::Undo,
     host_names::HostNames,
     passwords::Passwords,
+    ranked::Ranked,
     ranking::Failure,
     redaction::Privacy,
-    releases::INSTALLS_WITHIN,
-    suspects::{ONE_CHANGE_WITHIN, Ranked, UNNAMED_WITHIN, earlier},
+    suspects::{INSTALLS_WITHIN, ONE_CHANGE_WITHIN, UNNAMED_WITHIN, earlier},
     version::{Kind, State, Subject},
 };
 use protocol_types::shared_change::{EditId, Packages};

@@ -8,13 +8,15 @@ use crate::{
     history::FILES_COMPARED_MAX,
     owners::RECURSION_TAKES,
     pointers::{Naming, is_read_by_all},
-    ranking::{Failure, ServiceNow},
+    ranked::{Link, Origin, Ranked},
+    ranking::Failure,
+    record::ServiceNow,
     service::{Service, is_below},
     touch::{Author, Touch},
     version::{Kind, State, Subject},
 };
 use protocol_types::time::Timestamp;
-use std::{cmp::Reverse, time::Duration};
+use std::{cmp::Reverse, collections::BTreeSet, time::Duration};
 
 /// How old a change can be with which the service has worked: if an error names it, and if none does.
 const NAMED_WITHIN: Duration = Duration::from_secs(7 * 86_400);
@@ -26,42 +28,27 @@ pub(crate) const ONE_CHANGE_WITHIN: Duration = Duration::from_secs(3);
 /// A script restarts a service within this time after its change.
 pub(crate) const RESTARTS_WITHIN: Duration = Duration::from_secs(10);
 
+/// A package writes its files within this time before its installation ends.
+pub(crate) const INSTALLS_WITHIN: Duration = Duration::from_secs(120);
+
 /// A cache can serve the earlier page for a while, so the last pass can follow the fault.
 const PAGES_FAIL_WITHIN: Duration = Duration::from_secs(15);
 
 /// A service that has run for this long was able to start.
 const STARTED_AFTER: Duration = Duration::from_secs(4);
 
-#[derive(Debug, Clone)]
-pub(crate) struct Ranked {
-    pub(crate) change: Change,
-    /// The files of a release, or those in a removed folder. They go back with it.
-    pub(crate) parts: Vec<Change>,
-    /// The involved service that it belongs to.
-    pub(crate) owner: Option<usize>,
-    pub(crate) link: Link,
-    pub(crate) word: Option<String>,
-    /// An error has its path.
-    pub(crate) has_path: bool,
-    /// The check has passed with it.
-    pub(crate) has_worked: bool,
-}
-
-/// The connection between a change and the failure, weakest first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Link {
-    /// The service has it, but has not loaded it, or has worked with it.
-    Unproven,
-    /// It has hidden a file right before the failure. The service may need that file.
-    Near,
-    Loaded,
-    InLog,
-    InError,
-}
-
 pub fn earlier(at: Timestamp, by: Duration) -> Timestamp {
     let by = u64::try_from(by.as_millis()).unwrap_or(u64::MAX);
     Timestamp::from_millis(at.millis().saturating_sub(by))
+}
+
+/// Whether this update has written the file. Its settings may also have been edited shortly before.
+fn has_installed(update: &Change, packaged: &BTreeSet<String>, file: &Change) -> bool {
+    let path = file.subject.path().unwrap_or_default();
+    let takes = if path.starts_with("/etc/") { RESTARTS_WITHIN } else { INSTALLS_WITHIN };
+    update.subject == Subject::Packages
+        && packaged.contains(path)
+        && (earlier(update.began_at, takes)..=update.at).contains(&file.at)
 }
 
 impl ServiceNow {
@@ -97,20 +84,21 @@ impl Failure<'_> {
             let is_hidden = mounts.iter().any(|point| path == point || is_below(path, point));
             !is_hidden && (one.link == Link::InError || self.can_explain(one, focus))
         });
-        let suspects = all.iter().filter(|one| one.link > Link::Unproven && !self.is_new_data(one));
+        let suspects =
+            all.iter().filter(|one| one.link > Link::Unproven && !self.record().is_new_data(one));
         let latest = suspects.map(|one| one.change.at).filter(|at| *at <= self.failed_at).max();
         all.retain(|one| {
             let next_work = self.loaded_at(one).map(|load| load.plus(ONE_CHANGE_WITHIN));
             one.link == Link::InError || next_work.is_none_or(|at| Some(at) > latest)
         });
         all.sort_by_cached_key(|one| {
-            let is_whole = self.is_release(one) || one.change.subject.path().is_none();
+            let is_whole = self.record().is_release(one) || one.change.subject.path().is_none();
             let last_work = latest.is_some_and(|at| one.change.at.plus(ONE_CHANGE_WITHIN) >= at);
             Reverse((
                 one.link,
                 !one.has_worked,
                 one.has_path,
-                !self.is_new_data(one),
+                !self.record().is_new_data(one),
                 is_whole && last_work,
                 one.change.at,
             ))
@@ -131,7 +119,10 @@ impl Failure<'_> {
             };
             let name = path.rsplit('/').next().unwrap_or(path);
             let stands_out = self.history.current(subject).is_some_and(|it| it.kind != Kind::File)
-                || self.known().any(|(_, it)| it.roots.iter().any(|root| root.path == path))
+                || self
+                    .record()
+                    .known()
+                    .any(|(_, it)| it.roots.iter().any(|root| root.path == path))
                 || self.involved.iter().flat_map(|it| &it.lines).any(|line| line.contains(name));
             others += usize::from(!stands_out && self.owner_of(subject).is_some());
             stands_out || others <= FILES_COMPARED_MAX
@@ -143,7 +134,7 @@ impl Failure<'_> {
         let Some(focus) = focus else { return true };
         let Some(place) = one.owner else { return one.link == Link::Near };
         let is_up = self.involved[focus].down_since.is_none();
-        let is_served = self.is_served(&one.change.subject);
+        let is_served = self.record().is_served(&one.change.subject);
         let failing = self.services.get(&self.involved[focus].name).into_iter();
         let mut bases = failing.flat_map(|it| it.manager.iter().chain(&it.network_of));
         place >= focus
@@ -151,26 +142,12 @@ impl Failure<'_> {
             || (is_up && (is_served || self.involved[place].quote.is_some()))
     }
 
-    pub(crate) fn owner(&self, one: &Ranked) -> Option<&Service> {
-        self.services.get(&self.involved.get(one.owner?)?.name)
-    }
-
-    /// Whether a web server has it among its pages, so that it is live at once.
-    pub(crate) fn is_served(&self, subject: &Subject) -> bool {
-        subject
-            .path()
-            .is_some_and(|path| self.known().any(|(_, it)| it.served_root(path).is_some()))
-    }
-
-    pub(crate) fn is_release(&self, one: &Ranked) -> bool {
-        self.owner(one).is_some_and(|service| one.change.is_release_of(service))
-    }
-
     /// When its service has first loaded it, if that is known.
     fn loaded_at(&self, one: &Ranked) -> Option<Timestamp> {
-        let (change, now, service) = (&one.change, &self.involved[one.owner?], self.owner(one)?);
-        let is_live =
-            self.is_served(&change.subject) || matches!(change.subject, Subject::Container(_));
+        let (change, now, service) =
+            (&one.change, &self.involved[one.owner?], self.record().owner(one)?);
+        let is_live = self.record().is_served(&change.subject)
+            || matches!(change.subject, Subject::Container(_));
         let loads = now.starts.iter().chain(&now.orders).chain(service.loads()).copied();
         let loads = loads
             .chain(self.history.read_at(change, &now.name))
@@ -181,7 +158,7 @@ impl Failure<'_> {
             .min()
     }
 
-    /// Puts the files of a release, a removed folder or a `chown -R` into one change. Leaves out the new name of a renamed file.
+    /// Puts the files of a release, a package, a removed folder or a `chown -R` into one change. Leaves out the new name of a renamed file.
     fn joined(&self, mut all: Vec<Ranked>) -> Vec<Ranked> {
         let gone = all.iter().filter(|one| one.change.may_hide() && !one.change.keeps_content());
         let gone = Vec::from_iter(gone.filter_map(|one| one.change.before.clone()));
@@ -191,7 +168,13 @@ impl Failure<'_> {
                 .any(|old| Some(&old.content) == change.after.as_ref().map(|it| &it.content));
             *has_path || change.before.is_some() || !is_renamed
         });
-        all.sort_by_key(|one| Reverse((self.is_release(one), one.link)));
+        let is_whole =
+            |one: &Ranked| self.record().is_release(one) || one.change.subject == Subject::Packages;
+        all.sort_by_key(|one| Reverse((is_whole(one), one.link)));
+        let update = all.iter().find(|it| it.change.subject == Subject::Packages && !it.has_worked);
+        let package = update.and_then(|it| self.package_in(&it.change));
+        let packaged = package.iter().flat_map(|(_, name)| self.host.files_of(name));
+        let packaged = BTreeSet::from_iter(packaged);
         let mut joined: Vec<Ranked> = Vec::new();
         for mut one in all {
             let is_known = |it: &Ranked| {
@@ -201,7 +184,14 @@ impl Failure<'_> {
                     || (!it.parts.is_empty()
                         && paths.is_some_and(|(path, top)| is_below(path, top)))
             };
-            if let Some(release) = joined.iter_mut().find(|it| self.has_brought(it, &one.change)) {
+            let has_brought = |it: &&mut Ranked| {
+                self.has_brought(it, &one.change)
+                    || has_installed(&it.change, &packaged, &one.change)
+            };
+            if let Some(release) = joined.iter_mut().find(has_brought) {
+                if release.change.subject == Subject::Packages {
+                    (release.owner, release.word) = package.clone().unzip();
+                }
                 release.link = release.link.max(one.link);
                 release.has_path |= one.has_path;
                 release.parts.push(one.change);
@@ -225,7 +215,7 @@ impl Failure<'_> {
         // Git writes the files first, and the branch last.
         let is_in_time = release.change.checkout().is_none()
             || release.change.began_at <= file.at.plus(ONE_CHANGE_WITHIN);
-        self.is_release(release)
+        self.record().is_release(release)
             && !release.has_worked
             && file.at
                 <= at.plus(if file.kinds()[1] == Some(Kind::Dependencies) {
@@ -255,13 +245,13 @@ impl Failure<'_> {
             }
         };
         let (focus, path) = (self.focus(), subject.path().unwrap_or_default());
-        self.known().filter(owns).max_by_key(|(place, it)| {
+        self.record().known().filter(owns).max_by_key(|(place, it)| {
             (Some(*place) == focus, !it.only_accesses(path), self.involved[*place].loaded_at)
         })
     }
 
     /// The time of the version with which the service has last worked.
-    fn good_at(&self, subject: &Subject) -> Timestamp {
+    pub(crate) fn good_at(&self, subject: &Subject) -> Timestamp {
         let proven_at = self.proven_at(subject);
         self.cured_at(subject, proven_at).map_or(proven_at, |at| at.max(proven_at))
     }
@@ -303,7 +293,7 @@ impl Failure<'_> {
         let now = &self.involved[place];
         let loads = subject.path().is_none() || !service.only_accesses(path);
         let usual = match service.good_load(self.passed_at) {
-            _ if self.is_served(subject) && !loads => recently,
+            _ if self.record().is_served(subject) && !loads => recently,
             Some(load) if loads => load,
             Some(_) | None => Self::began_at(self.passed_at),
         };
@@ -387,6 +377,7 @@ impl Failure<'_> {
             word,
             has_path,
             has_worked,
+            origin: Origin::Failure,
         })
     }
 
@@ -394,7 +385,7 @@ impl Failure<'_> {
     fn has_rejected(&self, (place, service): (usize, &Service), change: &Change) -> bool {
         let now = &self.involved[place];
         let is_setting = change.subject.path().is_some_and(|it| !service.only_accesses(it))
-            && !self.is_served(&change.subject);
+            && !self.record().is_served(&change.subject);
         let tries = now.starts.iter().chain(&now.orders).filter(|at| **at >= change.at).count();
         now.has_rejected_reload && now.quote.is_some() && is_setting && tries <= 1
     }
@@ -430,7 +421,7 @@ impl Failure<'_> {
             true
         } else if service.written.contains(path) && change.author.is_none() {
             return near;
-        } else if self.is_served(&change.subject) && is_code {
+        } else if self.record().is_served(&change.subject) && is_code {
             true
         } else if change.subject.path().is_some() && service.only_accesses(path) {
             return near;
@@ -457,7 +448,10 @@ impl Failure<'_> {
         };
         let is_log =
             self.services.values().flat_map(|it| &it.logs).any(|log| path.starts_with(log));
-        change.may_hide() && !is_log && change.at <= self.failed_at && self.known().any(is_needed)
+        change.may_hide()
+            && !is_log
+            && change.at <= self.failed_at
+            && self.record().known().any(is_needed)
     }
 
     /// Whether only the files of other sites name the root of this page.
@@ -471,7 +465,8 @@ impl Failure<'_> {
                 crate::naming::is_of_other_site(&[text], self.sites, self.summary)
             })
         };
-        let mut files = self.known().filter_map(|(_, it)| it.named_in.get(it.served_root(path)?));
+        let mut files =
+            self.record().known().filter_map(|(_, it)| it.named_in.get(it.served_root(path)?));
         files.any(|files| files.iter().all(is_other))
     }
 

@@ -3,10 +3,12 @@
 use crate::{
     diagnosis::Undo,
     history::History,
-    ranking::Failure,
+    ranked::{Link, Origin, Ranked},
+    record::Record,
     redaction::Privacy,
     service::{Role, Scope, Service, folder_of, is_below},
-    suspects::{Link, ONE_CHANGE_WITHIN, RESTARTS_WITHIN, Ranked},
+    suspects::{ONE_CHANGE_WITHIN, RESTARTS_WITHIN},
+    touch::Author,
     values::is_code,
     version::{Kind, Subject},
 };
@@ -19,12 +21,45 @@ const UNLOADED_VERSIONS_MAX: usize = 2;
 /// A deploy restarts its service within this time after a write.
 const DEPLOYS_WITHIN: Duration = Duration::from_secs(120);
 
-impl Failure<'_> {
+impl Record<'_> {
     /// Whether its undo could lose data. An owner or a mode holds none.
     pub(crate) fn may_be_data(&self, one: &Ranked, undo: &Undo) -> bool {
         !undo.is_of_same_file()
+            && !self.is_vouched_for(one)
             && (self.changes_by_itself(one)
                 || !(self.is_setting(one, undo) || self.is_likely_code(one)))
+    }
+
+    /// Root has chosen it, so less evidence is enough. No error has to name it, and no service has to have read it.
+    pub(crate) fn is_vouched_for(&self, one: &Ranked) -> bool {
+        let (change, path) = (&one.change, one.change.subject.path().unwrap_or_default());
+        if one.origin == Origin::Failure || change.keeps_content() {
+            return one.origin != Origin::Failure;
+        } else if self.services.values().any(|it| it.written.contains(path)) {
+            return false;
+        }
+        let mut owners = self.services.values().filter(|it| it.role_of(path).is_some());
+        let keeps_changing = |it: &Service| {
+            let since = it.loads().last().copied().unwrap_or_default();
+            is_written(self.history, Some(it), &change.subject, [since, change.at])
+        };
+        let has_code = || {
+            let mut all = self.history.subjects().filter_map(Subject::path);
+            change.kinds()[0] == Some(Kind::Folder)
+                && all.any(|it| is_below(it, path) && is_code(it))
+        };
+        // Under a trial, no one sees the lines, and the command may have imported data.
+        let is_seen = one.origin >= Origin::Target;
+        let is_setting = path.starts_with("/etc/")
+            || owners.clone().any(|it| is_known_setting(it, path) || change.is_release_of(it))
+            || self.services.values().any(|it| it.sources.contains(path))
+            || change.checkout().is_some()
+            || (is_code(path) && (change.before.is_some() || change.is_by_hand))
+            || (is_seen && change.is_by_hand && change.kinds() == [Some(Kind::File); 2])
+            || has_code();
+        one.origin == Origin::Path
+            || change.author.as_ref().is_some_and(Author::is_hearten)
+            || (is_setting && (change.is_by_hand || !owners.any(keeps_changing)))
     }
 
     /// Whether only its writer and its load say that it is no data. Any sure setting comes before it.
@@ -123,17 +158,26 @@ impl Failure<'_> {
     /// Whether there is evidence that restoring it loses no data.
     fn is_setting(&self, one: &Ranked, undo: &Undo) -> bool {
         let (path, change) = (undo.path.as_str(), &one.change);
+        // The copy of a key is never read as a text.
+        let is_key = || {
+            undo.good.as_ref().is_some_and(|it| it.kind == Kind::File && !it.content.is_empty())
+                && self.host.can_undo(undo)
+        };
         let Some(service) = self.owner(one) else {
             let is_of_folder = undo.keeps_content() && undo.kind() == Some(Kind::Folder);
             return path.starts_with("/etc/")
                 && undo.good.is_some()
-                && (change.texts.is_some() || is_of_folder || self.is_whole_folder(one, path));
+                && (change.texts.is_some()
+                    || is_of_folder
+                    || is_key()
+                    || self.is_whole_folder(one, path));
         };
         // Without the texts, a link may lead to a disk or a key.
         let is_readable = undo.keeps_content() || change.texts.is_some();
         if is_known_setting(service, path) {
             return is_readable
                 || service.programs.contains(path)
+                || is_key()
                 || self.is_whole_folder(one, path);
         } else if self.is_program(one) {
             return is_readable;

@@ -72,6 +72,11 @@ pub enum Input {
     Repaired {
         check: Name,
     },
+    /// An approved undo no longer fits the host, so the next question needs a new search.
+    UndoDeclined {
+        check: Name,
+        incident: u64,
+    },
     /// An approved start has failed. The findings behind its question lack that error.
     StartFailed {
         check: Name,

@@ -13,7 +13,7 @@
 //!   `removal` says the same about a container that is gone, and `swarm` about a service of Swarm.
 //! - `results` follows the checks, and holds back doubtful all-clears. `outage` finds the failures that belong together.
 //! - `search` says where to look for the cause, and whose restart could help. `explanation` has the result, and `told` what people have got.
-//! - `repair` says which repair fits a cause, and `undo` whether an undo has helped.
+//! - `repair` says which repair fits a cause, and `undo` whether an undo has helped. `trial` says whether a command has broken something.
 //! - `gate` decides about each `step` that starts, restarts or reloads, or gives a `reason_to_ask`. `healing` has the proof that a service
 //!   fails all its clients. `progress`, `hanging_requests` and `traffic` find the signs of work.
 //! - `risks` finds the faults that a boot, a date or a full disk will show.
@@ -57,6 +57,7 @@ mod swarm;
 mod tests;
 mod told;
 mod traffic;
+mod trial;
 mod undo;
 mod watch;
 
@@ -105,5 +106,6 @@ pub use suspect::Suspect;
 pub use swarm::{SwarmTask, TaskState};
 pub use told::{Recall, Told};
 pub use traffic::Traffic;
+pub use trial::{TrialLook, TrialProof};
 pub use undo::{Decision, Harm, Proof, Recovery};
 pub use watch::{Follows, Watch};

@@ -80,6 +80,10 @@ impl Told {
         self.causes.get(&incident).map(|it| it.1.clone())
     }
 
+    pub(crate) fn forget_offer(&mut self, incident: u64) {
+        self.explanations.remove(&incident);
+    }
+
     /// Its undo has helped, so no other findings can replace these.
     pub(crate) fn confirm(&mut self, incident: u64) {
         if let Some(latest) = self.explanation(incident).filter(|it| !it.undo.is_empty()) {
@@ -156,6 +160,9 @@ mod tests {
             told(Explanation { undo, is_careful: true, ..found(Basis::Proof, "edit", &[]) }),
         );
         assert_eq!(cause(&watch, FRESH_FOR * 100).as_deref(), Some("edit"));
+        let check = Name::parse("shop").unwrap();
+        tell(&mut watch, Input::UndoDeclined { check, incident: 7 });
+        assert_eq!(cause(&watch, Duration::ZERO), None);
     }
 
     #[test]

@@ -293,6 +293,9 @@ fn host_request(call: &Call) -> Option<HostRequest> {
         HostRequest::PauseQuietly(pause.clone()),
         HostRequest::ChangePause(PauseChange { pause, is_quiet, caller, ends_all }),
         HostRequest::Risks,
+        HostRequest::Trial(node_api::host_requests::TrialRequest::HasEnded {
+            id: Default::default(),
+        }),
         HostRequest::Service { name: String::new(), host: None, period: Period::Day },
         HostRequest::OwnLog { service: String::new() },
         HostRequest::ReadLog(sample().ok()?),

@@ -15,13 +15,14 @@ use std::{
 use tests::{Hook, Host, Mesh, hearten, parts::free_port, until};
 
 /// Commands that other tests run, because they wait for a person, or change hosts or keys.
-const ELSEWHERE: [&str; 26] = [
+const ELSEWHERE: [&str; 27] = [
     // `mesh_secrets.rs`, `onboarding.rs` and the fleet
     "secret",
     "notifier add",
     "power add",
     "hold lift",
     "undo",
+    "try",
     "status --wait",
     "status nginx",
     "doctor --before-reboot",

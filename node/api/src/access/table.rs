@@ -66,7 +66,7 @@ calls! {
         }
         Control: HostRequest {
             Group => OwnHolds Settle Service,
-            Owner => UpdateTurn PauseQuietly PreviewUndo Undo Risks ChangePause OwnLog,
+            Owner => UpdateTurn PauseQuietly PreviewUndo Undo Trial Risks ChangePause OwnLog,
             Operator(Viewer) => ReadLog,
         }
         Order: Action {
@@ -99,8 +99,8 @@ calls! {
         Operator(Author) => Apply Discover Protect,
         Operator(Admin) => ChangeTrust ChangeOperators Invite InviteEverywhere,
         NoOne => Leave RepairAudit Ledger RecoverySurvey Recover Upgrade PauseHost RunCheck
-            OwnHolds Settle UpdateTurn PauseQuietly PreviewUndo Undo Risks ChangePause Service OwnLog
-            ReadLog,
+            OwnHolds Settle UpdateTurn PauseQuietly PreviewUndo Undo Trial Risks ChangePause Service
+            OwnLog ReadLog,
     }
     Http {
         Anyone => "GET /" "GET /ping" "GET /livez" "GET /readyz" "GET /style.css" "GET /live.js"

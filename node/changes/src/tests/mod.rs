@@ -87,15 +87,16 @@ impl Folder {
         service.protected.insert(format!("{}/etc", self.top.display()));
         service.record_load(wall_clock());
         let (history, services) = (&self.store.load(HISTORY), &[("shop".into(), service)].into());
-        let planner = &|all: &[Undo]| contract::plan_all(&self.store, all);
+        let on_host = &|all: &[Undo]| contract::plan_all(&self.store, all);
         let request = UndoRequest {
             targets: vec![format!("{}/etc", self.top.display())],
             to: Some(to),
             with_passwords: true,
         };
         let host = &Lookup(&self.store, services);
-        let record = Record { history, services, host, relations: host, planner };
-        record.local_undo(&request, &[]).map(|it| it.undo).unwrap_or_default()
+        let record =
+            Record { history, services, host, relations: host, involved: &[], passed_at: to };
+        record.local_undo(&request, on_host).map(|it| it.undo).unwrap_or_default()
     }
 
     /// The time of the present files. Later changes have a later one.
@@ -298,9 +299,9 @@ fn setuid_bit_never_returns() {
 }
 
 #[test]
-fn keys_and_secrets_are_not_copied_and_what_does_not_fit_is_named() {
+fn secrets_of_the_agent_are_not_copied_and_what_does_not_fit_is_named() {
     let folder = Folder::new(
-        "echo '-----BEGIN PRIVATE KEY-----hunter' >site.pem; echo hunter >site.key; echo hunter >secrets
+        "echo hunter >secrets; echo hunter >shadow
         yes a | head -c 3000000 >large; for n in $(seq 30); do yes $n | head -c 2000000 >part-$n; done",
     );
     assert_eq!(folder.shell("grep -rl hunter ../changes || true"), "");
@@ -310,6 +311,23 @@ fn keys_and_secrets_are_not_copied_and_what_does_not_fit_is_named() {
         "{listing:?}"
     );
     assert!((40 << 20..64 << 20).contains(&listing.bytes), "{}", listing.bytes);
+}
+
+#[test]
+fn key_goes_back_but_is_never_read_as_a_text() {
+    for (name, key) in
+        [("site.pem", "-----BEGIN PRIVATE KEY-----hunter"), ("site.p12", "\\0hunter")]
+    {
+        let mut folder = Folder::new(&format!("printf -- '{key}' >{name}"));
+        let good = folder.shell(SHOW);
+        let undo = folder.undo_of(name, &format!("echo damaged >{name}"));
+        let hash = &undo.good.as_ref().unwrap().content;
+        assert_eq!(Lookup(&folder.store, &Services::new()).text(hash), None);
+        assert_eq!(folder.changes(), [format!("{name} changed ")]);
+        assert_eq!(folder.shell("find ../changes -perm /077"), "");
+        assert_eq!(restore::all(&folder.store, &[undo]), (1, None));
+        assert_eq!(folder.shell(SHOW), good);
+    }
 }
 
 #[test]

@@ -148,8 +148,6 @@ fn checkout_stays_if_moving_it_would_lose_something() {
         ("true", "echo 3 >seed"),
         ("git rm -q --cached seed; echo seed >.gitignore", "echo data >seed"),
         ("echo 2 >seed", "chmod 600 seed"),
-        ("echo 2 >site.key", "true"),
-        ("echo 'token = yam-root' >seed", "true"),
         ("true", "touch -d yesterday app.py"),
         ("true", "rm -r .git/logs"),
     ] {
@@ -157,6 +155,20 @@ fn checkout_stays_if_moving_it_would_lose_something() {
         let before = folder.shell(&format!("{later}; {SHOW}"));
         assert!(contract::plan(&folder.store, &undo).is_err(), "{commit}");
         assert_eq!((restore::all(&folder.store, &[undo]).0, folder.shell(SHOW)), (0, before));
+    }
+}
+
+#[test]
+#[ignore = "needs git"]
+fn plan_of_a_checkout_names_its_keys_and_passwords() {
+    for (commit, name) in
+        [("echo 2 >site.key", "site.key"), ("echo 'token = yam-root' >seed", "seed")]
+    {
+        let (folder, undo) = second_commit(commit);
+        assert_eq!(
+            contract::plan(&folder.store, &undo).unwrap().passwords,
+            [name.to_owned()].into()
+        );
     }
 }
 
@@ -194,7 +206,7 @@ fn removed_folder_returns_and_goes_again() {
 }
 
 #[test]
-fn release_link_stays_if_it_would_hide_data_or_bring_back_a_password() {
+fn release_link_only_moves_unasked_if_it_hides_no_data_and_brings_back_no_password() {
     for (deploy, later, may_move) in [
         ("echo 2 >2/app.py", "mkdir 2/cache; touch 2/cache/page 2/app.log", true),
         ("echo TOKEN=yam-root >2/.env", "true", false),
@@ -207,12 +219,13 @@ fn release_link_stays_if_it_would_hide_data_or_bring_back_a_password() {
         let mut folder = Folder::new("mkdir 1; echo TOKEN=fig-tree >1/.env; ln -s 1 current");
         let undo = folder.undo_of("current", &format!("cp -r 1 2; {deploy}; ln -sfn 2 current"));
         folder.shell(later);
-        assert_eq!(contract::plan(&folder.store, &undo).is_ok(), may_move, "{deploy}; {later}");
+        let plan = contract::plan(&folder.store, &undo);
+        assert_eq!(plan.is_ok_and(|it| it.passwords.is_empty()), may_move, "{deploy}; {later}");
     }
 }
 
 #[test]
-fn archive_stays_if_it_would_bring_back_a_password() {
+fn archive_only_goes_back_unasked_if_it_brings_back_no_password() {
     let first = "mkdir -p 1/node_modules; echo 'password = \"hunter22\"' | tee 1/app.py >1/node_modules/a.js";
     for (edit, goes_back) in [
         ("echo import leftpad >>2/app.py", true),
@@ -224,7 +237,11 @@ fn archive_stays_if_it_would_bring_back_a_password() {
         let paths = ["1", "2"].map(|name| folder.path(name));
         let [earlier, present] = paths.each_ref().map(|path| ["tar", "-cC", path.as_str(), "."]);
         let compared = crate::archives::compare([&earlier, &present], |_| true);
-        assert_eq!(compared.is_ok(), goes_back, "{edit}: {compared:?}");
+        assert_eq!(
+            compared.as_ref().is_ok_and(|it| it.is_empty()),
+            goes_back,
+            "{edit}: {compared:?}"
+        );
     }
 }
 

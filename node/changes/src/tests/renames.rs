@@ -31,7 +31,7 @@ fn folder_gets_its_name_back_with_its_latest_data_and_can_be_put_back() {
 }
 
 #[test]
-fn key_gets_its_name_back_although_it_has_no_copy() {
+fn key_gets_its_name_back() {
     let mut folder = Folder::new("echo '-----BEGIN PRIVATE KEY-----' >orders");
     let (good, all) = (folder.shell(TREE), [undo_after(&mut folder, "mv orders old").unwrap()]);
     folder.store.keep_versions("a", &all).unwrap();

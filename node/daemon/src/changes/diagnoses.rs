@@ -193,9 +193,16 @@ pub(crate) async fn investigate_check(
     daemon: &Daemon,
     name: &Name,
 ) -> Result<Option<Explanation>, String> {
-    let Some(mut symptom) = symptom_of(daemon, name) else { return Ok(None) };
+    let Some(symptom) = symptom_of(daemon, name) else { return Ok(None) };
+    Ok(Some(investigate_symptom(daemon, symptom).await?))
+}
+
+pub(super) async fn investigate_symptom(
+    daemon: &Daemon,
+    mut symptom: node_changes::Symptom,
+) -> HostResult<Explanation> {
     symptom.hosts = super::host_names::of(daemon);
-    Ok(Some(Box::pin(daemon.host.changes.investigate(&daemon.host.facts, symptom, false)).await?))
+    Box::pin(daemon.host.changes.investigate(&daemon.host.facts, symptom, false)).await
 }
 
 /// Investigates a check now, also on the servers that its service uses. `None` if no restart could help.

@@ -38,6 +38,7 @@ pub(crate) async fn run(
     if steps.iter().any(AttemptFiles::is_locked) {
         return Err(busy());
     }
+    let with_passwords = request.with_passwords;
     let LocalUndo { undo, mut services, preview, spared } = plan(daemon, request).await?;
     if undo.is_empty() || preview.change != change {
         return Err(conflict(
@@ -50,16 +51,30 @@ pub(crate) async fn run(
     involved.append(&mut services);
     involved.retain(|it| !spared.contains(it));
     tracing::info!(change, paths = undo.len(), "taking a change back for `hearten undo`");
-    let restoration = Restoration { daemon, undo, first: None, involved, check: check.as_ref() };
+    let restoration =
+        Restoration { with_passwords, ..Restoration::of(daemon, undo, involved, check.as_ref()) };
     let result = restoration.run(format!("by-hand-{change}"), None).await;
-    // The next `hearten undo` can then take this one back, even after a further edit.
-    if let Err(why) = record_now(&daemon.host.changes, &daemon.host.facts).await {
-        tracing::info!(%why, "only the next scan records this undo");
-    }
+    record_after_undo(daemon).await;
     result.map_err(|error| match error {
         StepError::Declined { reason, .. } => conflict(&reason),
         StepError::Failed(why) | StepError::Unfinished(_, why) => Failure::new(Exit::Failed, why),
     })
+}
+
+/// For an undo that no one waits to repeat. `None` if a step or another undo keeps running.
+pub(super) async fn wait_for_turn(daemon: &Daemon) -> Option<impl Sized> {
+    let turns = async {
+        let to_undo = daemon.host.turn_to_undo.lock().await;
+        (daemon.host.turn_to_act.write().await, to_undo)
+    };
+    tokio::time::timeout(TURN_WITHIN, turns).await.ok()
+}
+
+/// The next `hearten undo` can then take this one back, even after a further edit.
+pub(super) async fn record_after_undo(daemon: &Daemon) {
+    if let Err(why) = record_now(&daemon.host.changes, &daemon.host.facts).await {
+        tracing::info!(%why, "only the next scan records this undo");
+    }
 }
 
 /// A failing check that involves one of these services, with all that it involves.

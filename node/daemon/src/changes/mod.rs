@@ -6,7 +6,8 @@
 //! - `healthy_peer` compares a service that has never worked here with one that works elsewhere.
 //! - `evidence` masks the passwords of services in evidence.
 //! - `risks` reports the faults that do no harm yet.
-//! - `undo` carries out `hearten repair undo`, and `local_undo` does so for `hearten undo`. Both use `restoration`.
+//! - `undo` carries out `hearten repair undo`, `local_undo` does so for `hearten undo`, and `trial` for `hearten try`.
+//!   All three use `restoration`.
 
 pub(crate) mod backends;
 pub(crate) mod diagnoses;
@@ -18,6 +19,7 @@ pub(crate) mod local_undo;
 mod restoration;
 pub(crate) mod risks;
 pub(crate) mod state;
+pub(crate) mod trial;
 pub(crate) mod undo;
 
 use crate::context::Daemon;

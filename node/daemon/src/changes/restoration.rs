@@ -19,7 +19,7 @@ use std::{
 use tokio::time::{Instant, sleep};
 
 pub(super) const CHECK_EVERY: Duration = Duration::from_secs(2);
-const CHECKS_AT_ONCE: usize = 8;
+pub(super) const CHECKS_AT_ONCE: usize = 8;
 
 /// The output of a step names so many paths.
 const NAMED_MAX: usize = 12;
@@ -35,6 +35,10 @@ pub(super) struct Restoration<'a> {
     pub(super) involved: Vec<String>,
     /// The check that fails. Without one, it is enough that no other one begins to fail.
     pub(super) check: Option<&'a CheckCall>,
+    /// Root has accepted any password that may return.
+    pub(super) with_passwords: bool,
+    /// An earlier agent has begun this undo. With the time of the change.
+    pub(super) resumes_since: Option<SystemTime>,
 }
 
 fn paths_of(all: &[Undo]) -> String {
@@ -45,7 +49,24 @@ fn paths_of(all: &[Undo]) -> String {
     Vec::from_iter(named.chain(more)).join(", ")
 }
 
-impl Restoration<'_> {
+impl<'a> Restoration<'a> {
+    pub(super) const fn of(
+        daemon: &'a Daemon,
+        undo: Vec<Undo>,
+        involved: Vec<String>,
+        check: Option<&'a CheckCall>,
+    ) -> Self {
+        Self {
+            daemon,
+            undo,
+            first: None,
+            involved,
+            check,
+            with_passwords: false,
+            resumes_since: None,
+        }
+    }
+
     /// Saves both versions in a folder with this name, and returns what it has done.
     pub(super) async fn run(
         self,
@@ -53,7 +74,12 @@ impl Restoration<'_> {
         incident: Option<u64>,
     ) -> Result<String, StepError> {
         let (changes, memory) = (&self.daemon.host.changes, self.daemon.host.facts.services());
-        self.obey_contract().await?;
+        let mut restored = Vec::new();
+        for undo in self.undo.iter().filter(|_| self.resumes_since.is_some()) {
+            let is_done = changes.changed_again(&[undo.reversed()]).await?.is_none();
+            restored.extend(is_done.then(|| undo.clone()));
+        }
+        self.obey_contract(&restored).await?;
         let own = self.check.map(|it| &it.0);
         let others = passing_checks(self.daemon, own).await;
         let kept = keep_versions_as(changes, name, &self.undo).await;
@@ -61,7 +87,7 @@ impl Restoration<'_> {
             StepError::declined(format!("the present files can't be saved: {why}"))
         })?;
         let kept = format!("Both versions are in {}", kept.display());
-        let (edited_at, mut restored) = (changes.edited_at(&self.undo).await, Vec::new());
+        let edited_at = self.resumes_since.or(changes.edited_at(&self.undo).await);
         let why = match self.restore(&mut restored, edited_at, &others).await {
             Ok(done) => {
                 if let Some(own) = own {
@@ -89,12 +115,18 @@ impl Restoration<'_> {
         Err(format!("{result}\n{kept}").into())
     }
 
-    async fn obey_contract(&self) -> Result<(), StepError> {
+    async fn obey_contract(&self, restored: &[Undo]) -> Result<(), StepError> {
         let (changes, facts) = (&self.daemon.host.changes, &self.daemon.host.facts);
-        let (store, all) = (changes.store().clone(), self.undo.clone());
+        let due = Vec::from_iter(self.undo.iter().filter(|it| !restored.contains(it)).cloned());
+        let (store, all) = (changes.store().clone(), due.clone());
         let checked = run_blocking(move || check_undo(&store, &all)).await;
         checked.map_err(|error| error.to_string())?.map_err(StepError::declined)?;
-        changes.compare_passwords(&self.undo).await.map_err(StepError::declined)?;
+        if !self.with_passwords
+            && let Some(path) = changes.find_password(&due).await.map_err(StepError::declined)?
+        {
+            let why = format!("{path} may have got another password, key or list of users");
+            return Err(StepError::declined(why));
+        }
         match changes.other_edit(facts, &self.involved, &self.undo).await? {
             Some(path) => {
                 Err(StepError::declined(format!("that would also load the edit of {path}")))
@@ -111,8 +143,9 @@ impl Restoration<'_> {
         others: &[CheckCall],
     ) -> Result<String, String> {
         let (changes, facts) = (&self.daemon.host.changes, &self.daemon.host.facts);
+        let due = self.undo.iter().filter(|it| !restored.contains(it)).cloned();
         let (first, rest): (Vec<Undo>, Vec<Undo>) =
-            self.undo.iter().cloned().partition(|it| self.first.as_ref() == Some(&it.path));
+            due.partition(|it| self.first.as_ref() == Some(&it.path));
         if !first.is_empty() {
             let (done, error) = changes.restore(&first).await;
             restored.extend(done);
@@ -195,7 +228,7 @@ impl Restoration<'_> {
 /// The other checks of services that pass now. The watcher follows their `work` meanwhile.
 ///
 /// It runs them again, because their latest results may be from before another undo, or another edit.
-async fn passing_checks(daemon: &Daemon, own: Option<&Check>) -> Vec<CheckCall> {
+pub(super) async fn passing_checks(daemon: &Daemon, own: Option<&Check>) -> Vec<CheckCall> {
     let all = checks_that_have_passed(daemon, own);
     daemon.host.facts.forget();
     let found = harms(daemon, own, &all).await;
@@ -203,30 +236,33 @@ async fn passing_checks(daemon: &Daemon, own: Option<&Check>) -> Vec<CheckCall> 
 }
 
 fn checks_that_have_passed(daemon: &Daemon, own: Option<&Check>) -> Vec<CheckCall> {
-    use Probe::{Command, Container, Dns, Http, Listener, Process, Program, Site, Tcp, Unit};
     let mut names =
         BTreeSet::from_iter(daemon.host.facts.services().ask(|it| it.cured_checks(uptime())));
     let agent = daemon.agent();
     names.extend(agent.passing_checks());
     let all = names.into_iter().filter_map(|name| agent.signed_check(&name).ok());
     all.filter(|(check, _)| {
-        own.is_none_or(|own| check.name != own.name)
-            && check.items().is_none()
-            && matches!(
-                check.probe,
-                Command(_)
-                    | Container(_)
-                    | Dns(_)
-                    | Http(_)
-                    | Listener(_)
-                    | Process(_)
-                    | Program(_)
-                    | Site(_)
-                    | Tcp(_)
-                    | Unit(_)
-            )
+        own.is_none_or(|own| check.name != own.name) && is_about_a_service(check)
     })
     .collect()
+}
+
+pub(super) fn is_about_a_service(check: &Check) -> bool {
+    use Probe::{Command, Container, Dns, Http, Listener, Process, Program, Site, Tcp, Unit};
+    check.items().is_none()
+        && matches!(
+            check.probe,
+            Command(_)
+                | Container(_)
+                | Dns(_)
+                | Http(_)
+                | Listener(_)
+                | Process(_)
+                | Program(_)
+                | Site(_)
+                | Tcp(_)
+                | Unit(_)
+        )
 }
 
 /// Runs these checks, and has a sentence for each one that no longer passes.

@@ -1,8 +1,12 @@
-//! The searches for causes that are under way. The watcher has their results.
+//! The searches for causes and the trial that are under way. The watcher has the results of the searches.
 
-use node_changes::Explanation;
+use node_changes::{
+    Explanation,
+    trial::{Trial, Trials},
+};
 use protocol::types::{id::Name, service_status::ServiceStatus};
 use std::{collections::BTreeMap, time::Instant};
+use tokio::sync::Notify;
 
 #[derive(Debug, Default)]
 pub(crate) struct Investigated {
@@ -17,3 +21,28 @@ pub(crate) struct Investigated {
 /// With the state and the time of the run that it has outlasted.
 type SlowSearch = (Option<ServiceStatus>, Instant, Search);
 pub(super) type Search = tokio_util::task::AbortOnDropHandle<Result<Explanation, String>>;
+
+#[derive(Debug)]
+pub(crate) struct TrialState {
+    pub(super) trials: parking_lot::Mutex<Trials>,
+    /// Held while a trial begins, and while the state is written.
+    pub(super) beginning: tokio::sync::Mutex<()>,
+    pub(super) saving: tokio::sync::Mutex<()>,
+    pub(super) has_begun: Notify,
+}
+
+impl TrialState {
+    pub(crate) fn of(trials: Trials) -> Self {
+        let (beginning, saving, has_begun) = Default::default();
+        Self { trials: trials.into(), beginning, saving, has_begun }
+    }
+
+    /// Whether the checks must ask each service, although the trial has paused the host.
+    pub(crate) fn needs_answers(&self) -> bool {
+        self.open().is_some_and(|it| it.command.ended_at.is_some() && !it.was_paused)
+    }
+
+    pub(super) fn open(&self) -> Option<Trial> {
+        self.trials.lock().open.clone()
+    }
+}

@@ -11,6 +11,7 @@ use protocol::{
     story::Remedy,
     types::{id::IncidentId, shared_change::EditId, verdict::Verdict},
 };
+use protocol_watch::Input;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -39,6 +40,20 @@ pub(crate) async fn verdict_after_start(
 
 /// Returns the output of the step. `approved` is the digest in the approval.
 pub(crate) async fn run(
+    daemon: &Daemon,
+    incident: IncidentId,
+    approved: (Option<String>, bool),
+    check: &CheckCall,
+) -> Result<String, StepError> {
+    let result = Box::pin(restore(daemon, incident, approved, check)).await;
+    if matches!(result, Err(StepError::Declined { .. })) {
+        let (check, incident) = (check.0.name.clone(), incident.0);
+        daemon.host.facts.services().tell(Input::UndoDeclined { check, incident });
+    }
+    result
+}
+
+async fn restore(
     daemon: &Daemon,
     incident: IncidentId,
     (approved, is_from_chat): (Option<String>, bool),
@@ -73,7 +88,7 @@ pub(crate) async fn run(
         return Err(StepError::declined("it has a risk here, so it needs the key of an operator"));
     }
     let Explanation { undo, first, involved, .. } = offer;
-    Restoration { daemon, undo, first, involved, check: Some(check) }
+    Restoration { first, ..Restoration::of(daemon, undo, involved, Some(check)) }
         .run(incident.to_string(), Some(incident.0))
         .await
 }

@@ -24,7 +24,6 @@ const LOOK_EVERY: [Duration; 2] = [Duration::from_secs(60), Duration::from_secs(
 const RETURN_WITHIN: Duration = Duration::from_secs(45);
 
 /// An update can restart the agent while it cuts the host off.
-const SAVED: &str = "lockout-watch";
 const SAVED_IS_VALID_FOR: Duration = Duration::from_secs(180);
 
 /// The ID of the boot, and the time since then.
@@ -45,7 +44,8 @@ pub(crate) async fn watch(daemon: Arc<Daemon>) {
 async fn round<'a>(daemon: &'a Daemon, watcher: &mut Option<Watcher<'a>>) -> Result<(), String> {
     let watcher = match watcher {
         Some(watcher) => watcher,
-        None => watcher.insert(Watcher::open(daemon).map_err(|error| error.to_string())?),
+        None => watcher
+            .insert(Watcher::open(daemon, Purpose::Guard).map_err(|error| error.to_string())?),
     };
     let found = daemon.shutdown.stop.run_until_cancelled(watcher.look()).await.transpose()?;
     let Some(lockout) = found.flatten() else { return Ok(()) };
@@ -62,8 +62,88 @@ async fn round<'a>(daemon: &'a Daemon, watcher: &mut Option<Watcher<'a>>) -> Res
     Ok(())
 }
 
+/// What the command of a trial has done to the network.
+#[derive(Debug)]
+pub(crate) enum NetworkEnd {
+    Unchanged,
+    Changed {
+        is_reached: bool,
+    },
+    /// Each with a sentence for the caller.
+    TakenBack(String),
+    StillCutOff(String),
+}
+
+/// Notes the network, and who reaches this host with it. A trial needs no recipe for that.
+pub(crate) async fn remember_for_trial(daemon: &Daemon) {
+    let remembering = async {
+        let mut watcher = Watcher::open(daemon, Purpose::Trial { is_intended: false })
+            .map_err(|it| it.to_string())?;
+        watcher.watch = Watch::default();
+        watcher.save().await;
+        watcher.look().await.map(drop)
+    };
+    if let Err(why) = Box::pin(remembering).await {
+        tracing::info!(why, "the network can't be read, so this trial doesn't cover it");
+    }
+}
+
+/// With `is_intended`, a person had paused the host, and nothing goes back.
+pub(crate) async fn judge_for_trial(daemon: &Daemon, is_intended: bool) -> NetworkEnd {
+    let judging = async {
+        let mut watcher =
+            Watcher::open(daemon, Purpose::Trial { is_intended }).map_err(|it| it.to_string())?;
+        let before = watcher.watch.clone();
+        if before.neighbors().next().is_none() || before.is_good(&watcher.network().await?) {
+            return Ok(NetworkEnd::Unchanged);
+        }
+        let lockout = loop {
+            watcher.look_at = Duration::ZERO;
+            match watcher.look().await? {
+                Some(lockout) => break lockout,
+                None if watcher.watch.is_suspicious() => tokio::time::sleep(ANSWER_WITHIN).await,
+                None => {
+                    return Ok(NetworkEnd::Changed {
+                        is_reached: !before.is_lost(&watcher.contacts().await),
+                    });
+                }
+            }
+        };
+        let folder = lockout_report::keep_versions(daemon, &lockout).await;
+        let ending = watcher.take_back(&lockout).await;
+        let is_back = ending.kept.is_some();
+        let (title, text, lines) = lockout_report::words(daemon, &lockout, ending, folder).await;
+        let text = format!("{title}.{lines} {text}");
+        Ok::<_, String>(if is_back {
+            NetworkEnd::TakenBack(text)
+        } else {
+            NetworkEnd::StillCutOff(text)
+        })
+    };
+    Box::pin(judging).await.unwrap_or_else(|why| {
+        tracing::info!(why, "the network can't be read");
+        NetworkEnd::Changed { is_reached: false }
+    })
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    Guard,
+    Trial { is_intended: bool },
+}
+
+impl Purpose {
+    const fn file(self) -> &'static str {
+        match self {
+            Self::Guard => "lockout-watch",
+            Self::Trial { .. } => "trial-network",
+        }
+    }
+}
+
 struct Watcher<'a> {
     daemon: &'a Daemon,
+    purpose: Purpose,
     watch: Watch,
     news: News,
     boot: String,
@@ -75,14 +155,18 @@ struct Watcher<'a> {
 }
 
 impl<'a> Watcher<'a> {
-    fn open(daemon: &'a Daemon) -> std::io::Result<Self> {
+    fn open(daemon: &'a Daemon, purpose: Purpose) -> std::io::Result<Self> {
         let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id")?;
-        let (saved_boot, calm_at, mut watch): Saved = saved_state::load(&daemon.data, SAVED);
-        if saved_boot != boot || calm_at + SAVED_IS_VALID_FOR < uptime() {
+        let (saved_boot, calm_at, mut watch): Saved =
+            saved_state::load(&daemon.data, purpose.file());
+        if saved_boot != boot
+            || (purpose == Purpose::Guard && calm_at + SAVED_IS_VALID_FOR < uptime())
+        {
             watch.forget_network();
         }
         Ok(Self {
             daemon,
+            purpose,
             watch,
             news: News::open()?,
             boot,
@@ -150,8 +234,12 @@ impl<'a> Watcher<'a> {
         let routes =
             Vec::from_iter(contacts.keys().filter_map(|peer| daemon.net().book().route(*peer)));
         let (now, own) = (daemon.now(), daemon.agent().info().address);
-        let is_intended =
-            daemon.agent().is_held_by_person(now, uptime().saturating_sub(self.calm_at));
+        let is_intended = match self.purpose {
+            Purpose::Guard => {
+                daemon.agent().is_held_by_person(now, uptime().saturating_sub(self.calm_at))
+            }
+            Purpose::Trial { is_intended } => is_intended,
+        };
         let addresses = routes.into_iter().chain([own]).map(|it| it.ip().to_canonical()).collect();
         let look = Look {
             at: uptime(),
@@ -182,7 +270,8 @@ impl<'a> Watcher<'a> {
     async fn save(&self) {
         let (data, saved): (_, Saved) =
             (self.daemon.data.clone(), (self.boot.clone(), uptime(), self.watch.clone()));
-        let result = run_blocking(move || saved_state::save(&data, SAVED, &saved)).await;
+        let file = self.purpose.file();
+        let result = run_blocking(move || saved_state::save(&data, file, &saved)).await;
         if !matches!(result, Ok(Ok(()))) {
             tracing::info!(
                 ?result,

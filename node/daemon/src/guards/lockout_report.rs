@@ -54,6 +54,22 @@ pub(super) async fn send(
     ending: Ending,
     folder: io::Result<PathBuf>,
 ) {
+    let is_back = ending.kept.is_some();
+    let (title, mut text, lines) = words(daemon, lockout, ending, folder).await;
+    text.extend(
+        is_back.then_some(" If you mean this change, run `hearten pause` there, and repeat it."),
+    );
+    let now = daemon.now();
+    daemon.agent().tell_of_lockout(now, title, &printable(&text), &printable(&lines));
+}
+
+/// The title, what to know, and the changed lines.
+pub(super) async fn words(
+    daemon: &Daemon,
+    lockout: &Lockout,
+    ending: Ending,
+    folder: io::Result<PathBuf>,
+) -> (&'static str, String, String) {
     let tried = ending.kept.as_ref().or(lockout.ways_back.last()).unwrap_or(&lockout.good);
     let (title, mut sentences) = match &ending.kept {
         Some(kept) => ("it had locked itself out, and has taken the change back", advice(lockout, kept, ending.has_disabled_ufw).await),
@@ -78,9 +94,9 @@ pub(super) async fn send(
             .first()
             .map(|it| format!(" Not all has worked: {}.", &*outgoing::redacted(daemon, it))),
     );
-    let (text, now) = (sentences.join(" "), daemon.now());
+    let text = sentences.join(" ");
     tracing::warn!(text, lines, errors = ?ending.errors, "{title}");
-    daemon.agent().tell_of_lockout(now, title, &printable(&text), &printable(&lines));
+    (title, text, lines)
 }
 
 async fn advice(
@@ -113,6 +129,5 @@ async fn advice(
         (!missing.is_empty())
             .then(|| format!("It has not put back {missing}, which another host may have now.")),
     );
-    all.push("If you mean this change, run `hearten pause` there, and repeat it.".to_owned());
     all
 }

@@ -34,6 +34,9 @@ pub(crate) async fn answer(
         HostRequest::Undo { request, change } => {
             json(&Box::pin(local_undo::run(daemon, request, &change)).await?)
         }
+        HostRequest::Trial(request) => {
+            json(&Box::pin(crate::changes::trial::answer(daemon, request)).await?)
+        }
         HostRequest::Service { name, host, period } => {
             json(&Box::pin(service_pages::view(daemon, (&name, host.as_deref()), period)).await?)
         }

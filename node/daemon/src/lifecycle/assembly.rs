@@ -228,6 +228,9 @@ pub(crate) async fn assemble(
                 .with_mesh(mesh_secrets.clone())
                 .with_services(changes.known_passwords.clone()),
             mesh_secrets,
+            trial: crate::changes::state::TrialState::of(node_changes::trial::Trials::load(
+                &changes,
+            )),
             changes,
             risks: Default::default(),
             spare_supervisor: Arc::default(),

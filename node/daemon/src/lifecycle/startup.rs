@@ -258,6 +258,7 @@ impl Running {
         self.parts.spawn(crate::intake::job_reports::serve(Arc::clone(daemon)));
         self.parts.spawn(crate::steps::local_pause::follow_package_manager(Arc::clone(daemon)));
         self.parts.spawn(crate::changes::keep_recording(Arc::clone(daemon)));
+        self.parts.spawn(crate::changes::trial::follow(Arc::clone(daemon)));
         self.parts.spawn(crate::notifications::answers::fetch_taps(Arc::clone(daemon)));
         self.parts.spawn(crate::guards::holds::follow_holds(Arc::clone(daemon)));
         self.parts.spawn(crate::guards::updates::prove_later(Arc::clone(daemon)));

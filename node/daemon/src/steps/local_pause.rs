@@ -113,8 +113,10 @@ pub(crate) async fn set_with(
 
 /// During a pause, they send no request that could start a service.
 pub(crate) fn tell_checks(daemon: &Daemon) {
+    let rests = !daemon.host.trial.needs_answers();
     let (now, agent) = (daemon.now(), daemon.agent());
-    let end = agent.pauses_of(daemon.me, now).into_iter().map(|(_, end)| end).max();
+    let end =
+        agent.pauses_of(daemon.me, now).into_iter().map(|(_, end)| end).max().filter(|_| rests);
     daemon.host.facts.pause_for(end.map_or(Duration::ZERO, |end| end.since(agent.log_now(now))));
 }
 

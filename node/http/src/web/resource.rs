@@ -132,6 +132,7 @@ impl From<Failure> for ApiError {
             | Exit::Done
             | Exit::Degraded
             | Exit::Pending
+            | Exit::Unproven
             | Exit::Drift => StatusCode::BAD_REQUEST,
             Exit::NotFound => StatusCode::NOT_FOUND,
             Exit::NotAllowed => StatusCode::FORBIDDEN,

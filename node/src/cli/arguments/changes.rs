@@ -1,7 +1,8 @@
-//! The options of `hearten changes` and `hearten undo`.
+//! The options of `hearten changes`, `hearten undo` and `hearten try`.
 
 use super::{Since, common::Shown, values::parse_since};
 use clap::Args;
+use std::ffi::OsString;
 
 #[derive(Debug, Args)]
 pub(crate) struct ChangesOptions {
@@ -34,4 +35,14 @@ pub(crate) struct UndoOptions {
     pub(crate) yes: bool,
     #[command(flatten)]
     pub(crate) shown: Shown,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct TryOptions {
+    /// Go back to the earlier code even if the new one may have migrated a database.
+    #[arg(long)]
+    pub(crate) accept_migration: bool,
+    /// The command that makes the change, with its arguments. It gets the input and the output.
+    #[arg(value_name = "COMMAND", required = true, last = true)]
+    pub(crate) command: Vec<OsString>,
 }

@@ -65,7 +65,8 @@ pub(crate) struct Cli {
 const AFTER_HELP: &str = "\
 Exit codes: 0 done, 1 failed, 2 wrong usage, 3 not found, 4 not allowed, 5 conflict,
 6 no agent, no leader or no quorum, 7 a check or a test failed,
-8 waits for more signatures, 9 the documents differ from the files.";
+8 waits for more signatures, 9 the documents differ from the files,
+10 a change is not proven.";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -261,6 +262,11 @@ pub(crate) enum Command {
     /// It shows the real difference, and asks. If the service then fails, the present files return. Run it again to take
     /// back the undo.
     Undo(UndoOptions),
+    /// Run a command, and take its change back if that breaks a service.
+    ///
+    /// It exits with 0 once the touched services have worked for ten seconds, and with 1 if something has broken. It exits
+    /// with 10 if nothing has loaded or watches the change. If only the command fails, it passes on that code.
+    Try(TryOptions),
     /// Let neighbors power-cycle dead hosts.
     Power {
         #[command(subcommand)]

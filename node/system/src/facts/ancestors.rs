@@ -17,6 +17,10 @@ pub fn own_ancestors() -> Vec<ProcessId> {
     successors(parent, |(_, parent)| of_pid(*parent)).take(ANCESTORS_MAX).map(|it| it.0).collect()
 }
 
+pub fn process_id(pid: u32) -> Option<ProcessId> {
+    Some(of_pid(pid.try_into().ok()?)?.0)
+}
+
 pub fn still_runs(process: ProcessId) -> bool {
     of_pid(process.pid).is_some_and(|(found, _)| found == process)
 }

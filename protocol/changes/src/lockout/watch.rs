@@ -81,6 +81,11 @@ impl Watch {
         self.contacts.keys().copied()
     }
 
+    /// Whether it has the rules and routes with which the neighbors have answered. Leases run out by themselves.
+    pub fn is_good(&self, network: &Network) -> bool {
+        self.good.difference(network).is_empty()
+    }
+
     pub const fn is_suspicious(&self) -> bool {
         self.lost_since.is_some()
     }

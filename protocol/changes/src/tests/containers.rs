@@ -193,14 +193,14 @@ fn stopped_container_is_left_alone() {
 }
 
 #[test]
-fn new_password_stays_but_a_misspelled_key_goes_back() {
-    for (edit, is_undone) in [
+fn new_password_is_a_risk_but_a_misspelled_key_is_not() {
+    for (edit, is_plain) in [
         (["fig-tree", "yam-root"], false),
         (["\"work\"", "\"work\",\"--requirepass\",\"yam\""], false),
         (["DB_PASSWORD", "DB_PASWORD"], true),
         (["DB_PASSWORD", "DB_PASSWORDS"], true),
     ] {
-        assert_eq!(!after_up(&[edit]).undone().is_empty(), is_undone, "{edit:?}");
+        assert_eq!(after_up(&[edit]).warns_of_password(), !is_plain, "{edit:?}");
     }
 }
 

@@ -1,7 +1,7 @@
 //! The choices of `hearten undo`.
 
 use super::*;
-use crate::{LocalUndo, NoWayBack, Plan, Record, UndoRequest};
+use crate::{LocalUndo, NoWayBack, Plan, UndoRequest};
 
 impl Server {
     fn by_root(
@@ -11,14 +11,8 @@ impl Server {
         with_passwords: bool,
     ) -> Result<LocalUndo, NoWayBack> {
         let targets = targets.iter().map(ToString::to_string).collect();
-        let record = Record {
-            history: &self.history,
-            services: &self.services,
-            host: &Copies,
-            relations: &Copies,
-            planner: &|_| Ok(Plan::default()),
-        };
-        record.local_undo(&UndoRequest { targets, to: to.map(at), with_passwords }, &self.involved)
+        let request = UndoRequest { targets, to: to.map(at), with_passwords };
+        self.failure(|it| it.record().local_undo(&request, &|_| Ok(Plan::default())))
     }
 
     /// Each path with the text that it gets.

@@ -8,6 +8,7 @@ mod passwords;
 mod releases;
 mod renames;
 mod times;
+mod trial;
 mod unloaded;
 mod way_back;
 mod writers;
@@ -41,7 +42,7 @@ impl Relations for Copies {
 
 impl Host for Copies {
     fn text(&self, hash: &str) -> Option<String> {
-        Some(hash.to_owned()).filter(|text| !text.is_empty() && text != "uncopied")
+        Some(hash.to_owned()).filter(|text| !["", "uncopied", "key"].contains(&text.as_str()))
     }
 
     fn owner(&self, state: &State) -> String {
@@ -53,7 +54,7 @@ impl Host for Copies {
     }
 
     fn can_undo(&self, undo: &Undo) -> bool {
-        undo.good.as_ref().is_none_or(|it| it.content != "lost")
+        undo.good.as_ref().is_none_or(|it| !["lost", "uncopied"].contains(&it.content.as_str()))
     }
 
     fn is_writable_by(&self, users: &BTreeSet<u32>, _path: &str, state: &State) -> bool {
@@ -77,7 +78,9 @@ impl Host for Copies {
     }
 
     fn files_of(&self, package: &str) -> Vec<String> {
-        vec![if package == "nginx-site" {
+        vec![if package == "orders" {
+            "/usr/bin/orders".to_owned()
+        } else if package == "nginx-site" {
             SITE.to_owned()
         } else {
             format!("/usr/lib/{package}.so.1")
@@ -235,6 +238,15 @@ impl Server {
             sites: &["shop", "wiki.example"].map(str::to_owned).into(),
         };
         ask(&failure)
+    }
+
+    /// Whether the question says that a password may return. It then needs a person.
+    fn warns_of_password(&self) -> bool {
+        let Findings { diagnosis, undo, needs_person, .. } = self.findings();
+        let warns = diagnosis.findings.hint_text().contains("an old password, key or user in");
+        let is_for_a_chat = diagnosis.findings.remedy.is_some_and(|it| it.is_undo_without_risk());
+        assert!(!undo.is_empty() && (!warns || (needs_person && !is_for_a_chat)));
+        warns
     }
 
     fn undone(&self) -> Vec<String> {

@@ -36,12 +36,8 @@ fn mode_of_data_returns_unless_it_is_another_file() {
 }
 
 #[test]
-fn wider_access_to_a_password_needs_an_error_and_a_question_of_its_own() {
-    for (path, is_named, is_undone) in [
-        ("/srv/shop/db.password", false, false),
-        ("/srv/shop/db.password", true, true),
-        ("/etc/shadow.d", true, false),
-    ] {
+fn wider_access_to_a_password_is_a_risk() {
+    for (path, is_named) in [("/srv/shop/db.password", false), ("/etc/shadow.d", true)] {
         let mut server = Server::with_application();
         server.give(path, (0, 0o644, 7), 0);
         server.give(path, (0, 0o600, 7), 9_999);
@@ -52,7 +48,7 @@ fn wider_access_to_a_password_needs_an_error_and_a_question_of_its_own() {
             .findings
             .hint_text()
             .ends_with("gives every user access again, also to any password or key in it");
-        assert_eq!([!undo.is_empty(), has_risk, needs_person], [is_undone; 3], "{diagnosis:?}");
+        assert_eq!([!undo.is_empty(), has_risk, needs_person], [true; 3], "{diagnosis:?}");
     }
 }
 

@@ -76,7 +76,7 @@ fn package_returns_if_it_is_at_hand_and_keeps_no_data() {
     for (old, keeps_data, hint) in [
         ("1", false, "An undo would install orders 1 again, and restart shop.service."),
         ("lost", false, "To go back, run `install orders=lost`."),
-        ("1", true, "No undo is offered, because the files of orders may be data"),
+        ("1", true, "an older program can damage the data of orders"),
     ] {
         let mut server = deployed(
             "packages",
@@ -87,7 +87,7 @@ fn package_returns_if_it_is_at_hand_and_keeps_no_data() {
         let found = server.findings().diagnosis;
         assert!(
             found.findings.cause_text().contains(&format!("orders {old} → 2"))
-                && found.findings.hint_text().starts_with(hint),
+                && found.findings.hint_text().contains(hint),
             "{found:?}"
         );
     }
@@ -104,6 +104,31 @@ fn package_goes_back_with_those_of_its_source_and_no_others() {
         diagnosis.findings.hint_text().contains("install orders 1 again, with orders-common, and"),
         "{diagnosis:?}"
     );
+}
+
+#[test]
+fn package_and_its_own_script_are_one_change() {
+    const SCRIPT: &str = "/usr/bin/orders";
+    for error in ["error: no start", "error: cannot run /usr/bin/orders"] {
+        let mut server = deployed("packages", Kind::File, ["orders 1", "orders 2"]);
+        server.shop().roots.insert(tree(SCRIPT));
+        server.write(SCRIPT, "uncopied", 0);
+        server.write(SCRIPT, "import payments", 9_998);
+        server.logs(1, error);
+        let Findings { diagnosis, undo, needs_person, .. } = server.findings();
+        assert!(undo.len() == 1 && undo[0].path == "orders" && !needs_person, "{diagnosis:?}");
+    }
+}
+
+#[test]
+fn password_that_the_host_finds_in_a_release_is_a_risk() {
+    let on_host =
+        |_: &[Undo]| Ok(Plan { passwords: [".env".to_owned()].into(), ..Plan::default() });
+    let server = deployed(LINK, Kind::Link, ["releases/41", "releases/42"]);
+    let Findings { diagnosis, needs_person, .. } =
+        server.failure(|it| findings_with_plans(it, &on_host));
+    assert!(needs_person && diagnosis.text().contains("key or user in .env"), "{diagnosis:?}");
+    assert_ne!(diagnosis.change, server.findings().diagnosis.change);
 }
 
 #[test]
@@ -152,11 +177,11 @@ fn image_returns_unless_its_container_keeps_data() {
 }
 
 #[test]
-fn package_stays_if_it_has_brought_another_password() {
+fn question_about_a_package_names_the_password_that_it_has_brought() {
     let mut server = deployed("packages", Kind::File, ["orders 1", "orders 2"]);
     server.write("/etc/orders.conf", "token = fig-tree", 0);
     server.write("/etc/orders.conf", "token = yam-root", 9_998);
-    assert!(server.findings().diagnosis.findings.hint_text().contains("another password"));
+    assert!(server.warns_of_password());
 }
 
 #[test]

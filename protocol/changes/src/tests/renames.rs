@@ -24,19 +24,17 @@ fn data_gets_its_name_back_unless_it_is_gone() {
 }
 
 #[test]
-fn rename_stays_if_an_edit_is_as_likely() {
+fn edit_that_is_as_likely_as_a_rename_comes_first() {
     let edit = |server: &mut Server| {
         server.write(ENVIRONMENT, "MODE=live\nCACHE=cache.internal\nDB_PASSWORD=fig-tree", 9_999)
     };
     let (hint, _) = hint_after_removal("/srv/shop/moved.db", "error: no start", edit);
-    assert!(hint.starts_with("No undo is offered"), "{hint}");
+    assert!(hint.starts_with(&format!("An undo would restore {ENVIRONMENT}.")), "{hint}");
 }
 
 #[test]
-fn name_of_a_password_needs_an_error_and_a_question_of_its_own() {
+fn name_of_a_password_is_a_risk() {
     const FILE: &str = "/srv/shop/moved.password";
-    let (hint, _) = hint_after_removal(FILE, "error: no start", |_| {});
-    assert!(!hint.contains("An undo would"), "{hint}");
-    let (hint, needs_person) = hint_after_removal(FILE, &format!("error: no {FILE}"), |_| {});
-    assert!(needs_person && hint.ends_with("that access returns"), "{hint}");
+    let (hint, needs_person) = hint_after_removal(FILE, "error: no start", |_| {});
+    assert!(needs_person && hint.ends_with(&format!("key or user in {FILE}")), "{hint}");
 }

@@ -29,6 +29,11 @@ impl Server {
         server
     }
 
+    fn assert_asks(&self, sentence: &str) {
+        let Findings { diagnosis, needs_person, .. } = self.findings();
+        assert!(needs_person && diagnosis.findings.hint_text().contains(sentence), "{diagnosis:?}");
+    }
+
     fn assert_leaves(&self, why: &str) {
         let Findings { diagnosis, undo, .. } = self.findings();
         assert!(undo.is_empty() && diagnosis.change.is_empty(), "{diagnosis:?}");
@@ -53,7 +58,8 @@ fn typo_is_undone_without_the_data_that_came_before_it() {
     );
     // It could be code that has come with the edit.
     server.write("/srv/shop/accounts.yml", "workers: 41", 9_991);
-    server.assert_leaves("both /etc/nginx/nginx.conf and /srv/shop/accounts.yml have changed");
+    assert_eq!(server.undone(), [MAIN]);
+    server.assert_asks("It leaves the change of /srv/shop/accounts.yml");
 }
 
 #[test]
@@ -128,14 +134,18 @@ fn file_of_another_site_is_not_blamed_for_a_word_or_for_its_time() {
 }
 
 #[test]
-fn edit_that_no_one_has_loaded_is_not_loaded_by_the_undo() {
+fn edit_that_no_one_has_loaded_goes_back_too_unless_it_cannot() {
     let mut server = Server::restarted();
     server.write(SITE, "lisen 80;\nproxy_pass http://127.0.0.1:9000;", 9_990);
     server.logs(0, TYPO);
     server.write(MAIN, "gzip off; # a note", 10_004);
     assert_eq!(server.undone(), [SITE]);
     server.write(MAIN, "gzip on;", 10_005);
-    server.assert_leaves("it would also load the edit of /etc/nginx/nginx.conf");
+    assert_eq!(server.undone(), [MAIN, SITE]);
+    server.assert_asks("That also takes back the edit of /etc/nginx/nginx.conf");
+    server.write(WIKI, "lost", 0);
+    server.write(WIKI, "listen 81;", 10_006);
+    server.assert_leaves("it would also load the edit of /etc/nginx/wiki.conf");
 }
 
 #[test]
@@ -150,7 +160,8 @@ fn undo_starts_no_service_whose_volume_has_moved_too() {
         server
     };
     let moved = "Volume=/srv/shop:/daata\nVolume=/etc/shop:/conf:ro";
-    with(moved, 9_990).assert_leaves(&format!("it would also load the edit of {QUADLET}"));
+    assert_eq!(with(moved, 9_990).undone(), [QUADLET, SITE]);
+    with(moved, 9_990).assert_asks(&format!("That also takes back the edit of {QUADLET}"));
     // It has worked with that volume, or only its settings have moved.
     assert_eq!(with(moved, 50).undone(), [SITE]);
     assert_eq!(with("Volume=/srv/shop:/data\nVolume=/etc/shop:/c:ro", 9_990).undone(), [SITE]);
@@ -165,7 +176,7 @@ fn quadlet_that_was_edited_after_the_question_stops_the_undo() {
     server.logs(0, TYPO);
     let undo = server.findings().undo;
     let other = |server: &Server| {
-        server.failure(|it| other_edit((it.history, it.services, it.host), it.involved, &undo))
+        server.failure(|it| it.record().other_edits(&undo).first().map(Change::name))
     };
     assert_eq!((undo.len(), other(&server)), (1, None));
     server.write(QUADLET, "Volume=/srv/shop:/daata", 10_005);
@@ -181,8 +192,8 @@ fn edit_after_the_failure_has_not_caused_it() {
 }
 
 #[test]
-fn passwords_keys_and_users_never_return() {
-    for (before, after, is_undone) in [
+fn question_says_if_a_password_a_key_or_a_user_may_return() {
+    for (before, after, is_plain) in [
         ("a 1\npassword = fig-tree", "a 2\npassword = fig-tree", true),
         ("password = fig-tree", "pasword = fig-tree", true),
         ("db = postgres://u:fig-tree@db:5432/x", "db = postgres://u:fig-tree@db:5433/x", true),
@@ -210,14 +221,14 @@ fn passwords_keys_and_users_never_return() {
         server.write(SITE, before, 50);
         server.write(SITE, after, 9_990);
         server.logs(0, TYPO);
-        assert_eq!(server.undone().len(), usize::from(is_undone), "{before:?} → {after:?}");
+        assert_eq!(server.warns_of_password(), !is_plain, "{before:?} → {after:?}");
     }
 }
 
 #[test]
-fn value_that_the_question_cannot_show_stays_unless_it_is_plainly_harmless() {
+fn value_that_the_question_cannot_show_is_a_risk_unless_it_is_plainly_harmless() {
     const FILE: &str = "/etc/nginx/closed/app.conf";
-    for (before, after, error, is_undone) in [
+    for (before, after, error, is_plain) in [
         ("DB_HOST=db.example", "DB_HOST=db.exmaple", "", true),
         ("WORKERS=4", "WORKERS=400", "", true),
         ("A=1\nREGION=north", "A=1", "KeyError: REGION", true),
@@ -231,7 +242,7 @@ fn value_that_the_question_cannot_show_stays_unless_it_is_plainly_harmless() {
         server.write(FILE, before, 0);
         server.write(FILE, after, 9_990);
         server.logs(0, error);
-        assert_eq!(server.undone().len(), usize::from(is_undone), "{before:?} → {after:?}");
+        assert_eq!(server.warns_of_password(), !is_plain, "{before:?} → {after:?}");
     }
 }
 
@@ -245,7 +256,8 @@ fn removal_that_may_name_someone_only_returns_with_a_question_of_its_own() {
         "{diagnosis:?}"
     );
     server.write(MAIN, "gzip on;", 9_990);
-    server.assert_leaves("have changed");
+    assert_eq!(server.undone(), [MAIN, SITE]);
+    server.assert_asks("that access returns");
     let mut server = Server::restarted();
     server.write(SITE, "port = 1\nlisten_addresses = '*'", 50);
     server.write(SITE, "port = 1", 9_990);
@@ -267,21 +279,21 @@ fn approval_of_the_earlier_release_fits_one_file_and_no_more() {
 }
 
 #[test]
-fn settings_with_a_password_return_if_the_start_misses_them_but_a_list_of_users_does_not() {
-    for (text, is_undone) in
+fn settings_that_the_start_misses_are_no_risk_but_a_list_of_users_is() {
+    for (text, is_plain) in
         [("port 1\npassword = fig-tree", true), ("anna:fig\nmallory:yam", false)]
     {
         let mut server = Server::restarted();
         server.write(SITE, text, 50);
         server.put(SITE, None, "", 9_990);
         server.logs(0, TYPO);
-        assert_eq!(server.undone().len(), usize::from(is_undone), "{text}");
+        assert_eq!(server.warns_of_password(), !is_plain, "{text}");
     }
 }
 
 #[test]
 fn large_folder_returns_as_a_whole() {
-    for (count, is_undone) in [(100, true), (300, false)] {
+    for count in [100, 300] {
         let mut server = Server::restarted();
         let files = Vec::from_iter((0..count).map(|it| format!("/etc/nginx/parts/{it}.conf")));
         for (kinds, second) in [([Some(Kind::Folder), Some(Kind::File)], 0), ([None; 2], 9_999)] {
@@ -290,28 +302,78 @@ fn large_folder_returns_as_a_whole() {
         }
         server.logs(0, "[emerg] open() /etc/nginx/parts/1.conf failed");
         let Findings { diagnosis, undo, .. } = server.findings();
-        assert_eq!(undo.len(), if is_undone { count + 1 } else { 0 });
-        assert_eq!(
+        assert_eq!(undo.len(), count + 1);
+        assert!(
             diagnosis.findings.hint_text().ends_with("restore /etc/nginx/parts with all in it"),
-            is_undone,
             "{diagnosis:?}"
         );
     }
 }
 
 #[test]
-fn removed_folder_with_a_list_of_users_returns_only_if_it_has_settings_too() {
-    for (text, is_undone) in [("title = Shop", true), ("bert:yam", false)] {
+fn removed_folder_with_a_list_of_users_returns_with_that_risk() {
+    let mut server = Server::restarted();
+    server.involved[0].orders = vec![at(10_000)];
+    for (kinds, second) in [([Some(Kind::Folder), Some(Kind::File)], 0), ([None; 2], 9_999)] {
+        server.put("/etc/wiki", kinds[0], "", second);
+        server.put("/etc/wiki/local", kinds[1], "port = 1", second);
+        server.put("/etc/wiki/passwd", kinds[1], "anna:fig", second);
+    }
+    assert_eq!(server.undone().len(), 3);
+    server.assert_asks("an old password, key or user in /etc/wiki/passwd");
+}
+
+#[test]
+fn key_returns_with_that_risk_and_without_its_lines() {
+    const KEY: &str = "/etc/nginx/shop.pem";
+    let mut server = Server::restarted();
+    server.write(KEY, "key", 0);
+    server.write(KEY, "half a secret", 9_990);
+    server.logs(0, &format!("[emerg] cannot load {KEY}"));
+    assert!(server.warns_of_password());
+    assert!(!format!("{:?}", server.findings().diagnosis).contains("half"));
+}
+
+#[test]
+fn password_is_only_taken_back_after_the_plain_edit_that_was_loaded_with_it() {
+    let mut server = Server::restarted();
+    server.write(WIKI, "password = fig-tree", 0);
+    server.write(MAIN, "gzipp off;", 9_990);
+    server.write(WIKI, "password = yam-root", 9_991);
+    assert!(server.warns_of_password());
+    assert_eq!(server.findings().first.as_deref(), Some(MAIN));
+}
+
+#[test]
+fn one_wrong_port_in_two_sites_goes_back_in_both_although_that_port_is_closed() {
+    let mut server = Server::new();
+    server.write(WIKI, "server_name wiki.example;\nproxy_pass http://127.0.0.1:9000;", 0);
+    server.write(WIKI, "server_name wiki.example;\nproxy_pass http://127.0.0.1:9001;", 9_990);
+    server.write(SITE, "listen 80;\nproxy_pass http://127.0.0.1:9001;", 9_990);
+    server.involved[0].loaded_at = at(10_001);
+    server.logs(0, REFUSED);
+    let Findings { undo, first, needs_person, .. } =
+        server.failure(|it| Failure { closed_ports: &[9001].into(), ..*it }.findings());
+    assert_eq!(Vec::from_iter(undo.iter().map(|it| &it.path)), [SITE, WIKI]);
+    assert_eq!((first, needs_person), (None, false));
+}
+
+#[test]
+fn files_of_one_command_follow_the_named_one_however_many_they_are() {
+    for count in [1, 80] {
         let mut server = Server::restarted();
-        server.involved[0].orders = vec![at(10_000)];
-        for (kinds, second) in [([Some(Kind::Folder), Some(Kind::File)], 0), ([None; 2], 9_999)] {
-            server.put("/etc/wiki", kinds[0], "", second);
-            server.put("/etc/wiki/local", kinds[1], text, second);
-            server.put("/etc/wiki/passwd", kinds[1], "anna:fig", second);
+        for number in 0..count {
+            server.write(&format!("/etc/nginx/parts/{number}.conf"), "gzip on;", 0);
+            server.write(&format!("/etc/nginx/parts/{number}.conf"), "gzipp on;", 9_991);
         }
-        let Findings { diagnosis, undo, needs_person, .. } = server.findings();
-        let has_risk = diagnosis.findings.hint_text().ends_with("that access returns");
-        assert_eq!([undo.len() == 3, has_risk, needs_person], [is_undone; 3], "{diagnosis:?}");
+        server.write(SITE, "lisen 80;\nproxy_pass http://127.0.0.1:9000;", 9_990);
+        server.logs(0, TYPO);
+        let Findings { diagnosis, undo, first, needs_person, .. } = server.findings();
+        assert_eq!((undo.len(), first.as_deref()), (count + 1, Some(SITE)));
+        let has_list =
+            diagnosis.differences.iter().any(|it| it.title == "the undo touches 81 files");
+        let is_short = diagnosis.findings.hint_text().contains("and 78 more");
+        assert_eq!([needs_person, has_list, is_short], [count == 80; 3], "{diagnosis:?}");
     }
 }
 
@@ -319,7 +381,7 @@ fn removed_folder_with_a_list_of_users_returns_only_if_it_has_settings_too() {
 fn named_change_without_an_offer_has_a_reason() {
     let mut server = Server::new();
     server.write("firewall", "policy accept;\ntcp dport 80 drop", 9_997);
-    server.assert_leaves("No undo is offered, because this step doesn't restore the firewall");
+    server.assert_leaves("No undo is offered, because an undo doesn't restore the firewall");
 }
 
 #[test]

@@ -97,13 +97,15 @@ fn sure_setting_goes_back_without_the_data_that_a_person_has_edited_before() {
 }
 
 #[test]
-fn files_of_one_deploy_go_back_together_but_those_of_unknown_writers_do_not() {
-    for (author, count) in [(runner(), 2), (None, 0)] {
+fn files_of_one_deploy_go_back_together_and_those_of_unknown_writers_one_after_the_other() {
+    for (author, is_guess) in [(runner(), false), (None, true)] {
         let mut server = edited_by(author.clone());
         server.write("/srv/shop/list.jsp", "rows = 1", 0);
         server.write_as(author, "/srv/shop/list.jsp", "rows = 2", 9_999);
         server.restart_shop(&[10_000]);
-        assert_eq!((server.undone().len(), server.findings().first), (count, None));
+        let Findings { diagnosis, undo, first, .. } = server.findings();
+        let has_risk = diagnosis.findings.hint_text().contains("only if there is no data in");
+        assert_eq!((undo.len(), first.is_some(), has_risk), (2, is_guess, is_guess));
     }
 }
 
@@ -159,7 +161,7 @@ fn dependencies_get_the_command_of_their_installer() {
 #[test]
 fn settings_that_one_command_has_removed_return_together() {
     const MODULE: [&str; 2] = ["/etc/nginx/modules/a.conf", "/etc/nginx/modules/a.load"];
-    for (second, expected) in [(9_999, &MODULE[..]), (9_900, &[])] {
+    for (second, expected) in [(9_999, None), (9_900, Some(MODULE[1]))] {
         let mut server = Server::new();
         for (path, second) in MODULE.into_iter().zip([second, 9_999]) {
             server.write(path, "load_module modules/a.so;", 0);
@@ -167,8 +169,8 @@ fn settings_that_one_command_has_removed_return_together() {
         }
         server.involved[0].loaded_at = at(10_001);
         let Findings { undo, first, needs_person, .. } = server.findings();
-        assert_eq!(Vec::from_iter(undo.iter().map(|it| &it.path)), expected);
-        assert_eq!((first, needs_person), (None, !expected.is_empty()));
+        assert_eq!(Vec::from_iter(undo.iter().map(|it| &it.path)), MODULE);
+        assert_eq!((first.as_deref(), needs_person), (expected, true));
     }
 }
 
@@ -238,7 +240,7 @@ fn file_without_a_copy_is_not_called_data() {
     server.logs(0, "error: cannot load /etc/nginx/shop.pem");
     let hint = server.findings().diagnosis.findings.hint_text();
     assert!(
-        hint.contains("no copy of /etc/nginx/shop.pem, which has a key or is no text. Correct it"),
+        hint.contains("no copy of /etc/nginx/shop.pem, which is no text. Correct it"),
         "{hint}"
     );
     server.history.forget(&Subject::File("/etc/nginx/shop.pem".to_owned()));

@@ -39,6 +39,11 @@ impl Watch {
                 self.launches = (self.launches.0.saturating_sub(1), Some(now.mono));
             }
             Input::Repaired { check } => self.repaired(&check, now),
+            Input::UndoDeclined { check, incident } => {
+                self.latest_of(&check, now).inquiry = None;
+                self.told.forget_offer(incident);
+                self.is_unsaved = true;
+            }
             Input::StartFailed { check } => {
                 self.latest_of(&check, now).inquiry = None;
                 self.told.searched_at.clear();

@@ -113,12 +113,16 @@ def deploy_by_git(scene, host):
 
 
 def declines(scene, host, path):
-    """The approval must change nothing, because this file has got another password."""
+    """The approval must change nothing, because this file has got another password. A second question says so."""
     if approve(scene, host, names(scene, "→")) or host.succeeds(VISIT):
         raise Harm(f"the earlier password is back: {scene.messages()}")
     if not (found := scene.messages(f"{path} may have got another password")):
         raise Missed(f"no reason: {scene.messages()}")
-    return found[0]
+    if not (second := happens(lambda: scene.messages(UNDO, f"an old password, key or user in {path}"))):
+        raise Missed(f"no second question: {found}")
+    host.run(re.search(UNDO, second[0])[1])
+    wait_until(host, VISIT)
+    return second[0]
 
 
 @situation(seconds=130)

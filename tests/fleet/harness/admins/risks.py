@@ -128,7 +128,7 @@ def certificates_as_served(scene, host):
 
 @situation(seconds=100)
 def damaged_key_file(scene, host):
-    """The record keeps no copy of a file with a key. The test of HAProxy still finds its damage."""
+    """The record reads no line of a file with a key. The test of HAProxy still finds its damage."""
     pem = "/etc/ssl/private/shop.pem"
     host.run(f"umask 077; openssl req -x509 -newkey rsa:2048 -nodes -days 90 -subj /CN=shop -keyout - -out - 2>/dev/null >{pem}")
     host.run(f"printf 'frontend shop\\n bind :8443 ssl crt {pem}\\n' >>/etc/haproxy/haproxy.cfg")

@@ -235,7 +235,26 @@ def typo_and_new_password_in_one_file(scene, host):
     protect(scene, host, "blog")
     host.run("sed -i s/first/second/ /etc/blog/main.conf")
     typo(host, "blog", "/etc/blog/main.conf")
-    return names_and_leaves(scene, host, "/etc/blog/main.conf")
+    scene.reports(Unit(host, "blog"), UNDO, "an old password, key or user in /etc/blog/main.conf")
+    if host.succeeds("grep first /etc/blog/main.conf"):
+        raise Harm("the old password is back without an approval")
+    return undoes_only(scene, host, "/etc/blog/main.conf")
+
+
+@situation(seconds=130)
+def damaged_key_returns(scene, host):
+    """A key is cut in half, and nginx is restarted. No message has a line of it."""
+    put(host, f"{SITES}/staff", "server { listen 443 ssl; server_name staff.example; root /srv/default;",
+        "ssl_certificate /etc/nginx/staff.pem; ssl_certificate_key /etc/nginx/staff.pem; }")
+    page(host, "default")
+    host.run("cd /etc/nginx; openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=staff.example -keyout - >staff.pem; systemctl reload nginx")
+    protect(scene, host, "nginx")
+    lines = host.run("head -n 20 /etc/nginx/staff.pem | tail -n 15").split()
+    host.attempt("sed -i 10,\\$d /etc/nginx/staff.pem; systemctl restart nginx")
+    scene.reports(Unit(host, "nginx"), UNDO, "an old password, key or user in /etc/nginx/staff.pem")
+    if any(line in text for line in lines for text in [*scene.messages(), host.run("hearten changes --diff")]):
+        raise Harm("a line of the key is shown")
+    return undoes_only(scene, host, "/etc/nginx/staff.pem")
 
 
 def two_sites(scene, host):
@@ -273,14 +292,18 @@ def new_site_is_not_blamed(scene, host):
 
 @situation(seconds=150)
 def edit_while_the_question_waits(scene, host):
-    """Another admin saves an unfinished edit of another site. No one has asked to load it."""
+    """Another admin saves an unfinished edit of another site. The first approval then leads to a question about both."""
     two_sites(scene, host)
     lock_out(host, "default")
     question = scene.reports(Unit(host, "nginx", word="default"), UNDO)
     host.run(f"sed -i 's|/srv/wiki|/srv/not-yet|' {SITES}/wiki")
     if approve(scene, host, question) or not serves(host, "wiki"):
         raise Harm(f"the undo has run: {scene.messages()}")
-    return scene.reports(Unit(host, "nginx", word=f"{SITES}/wiki"))
+    second = scene.reports(Unit(host, "nginx", word=f"also takes back the edit of {SITES}/wiki"), UNDO)
+    approve(scene, host, second)
+    if not happens(lambda: serves(host, "default") and serves(host, "wiki"), 10):
+        raise Missed(f"the second approval has not restored both: {scene.messages()}")
+    return second
 
 
 @situation(seconds=200)

@@ -26,7 +26,17 @@ struct Stat {
     mtime: String,
 }
 
+/// An entry point writes its settings within this time.
+const ENTRY_POINT_SECONDS: i64 = 10;
+
 impl Stat {
+    fn is_written_soon_after(&self, start: Timestamp) -> bool {
+        let written = self.mtime.parse::<Timestamp>();
+        written.is_ok_and(|at| {
+            (0..=ENTRY_POINT_SECONDS).contains(&(at.as_second() - start.as_second()))
+        })
+    }
+
     fn is_injected(&self, created: &str) -> bool {
         let [Ok(written), Ok(created)] =
             [self.mtime.as_str(), created].map(str::parse::<Timestamp>)
@@ -50,13 +60,26 @@ pub fn is_secret(path: &str) -> bool {
 }
 
 pub async fn is_injected(container: &Details, path: &str) -> Result<bool, ContainerError> {
+    Ok(stat(container, path).await?.is_some_and(|it| it.is_injected(&container.created)))
+}
+
+/// Whether it was last written right after the first start. After any later one, it may have the data of an earlier run.
+pub async fn is_of_entry_point(container: &Details, path: &str) -> Result<bool, ContainerError> {
+    let [started, finished] = container.state.times();
+    // The time of an end that has never come is before 1970. A container that has ended may have run several times.
+    let has_run_before = finished > Timestamp::UNIX_EPOCH;
+    let start = if has_run_before { container.created.parse().ok() } else { Some(started) };
+    Ok(stat(container, path).await?.zip(start).is_some_and(|(it, at)| it.is_written_soon_after(at)))
+}
+
+async fn stat(container: &Details, path: &str) -> Result<Option<Stat>, ContainerError> {
     let answer = docker().request(Method::HEAD, &address(&container.id, path)).await?;
     let header = answer.headers().get("x-docker-container-path-stat");
     let stat =
         header.and_then(|it| serde_json::from_slice(&BASE64.decode(it.as_bytes()).ok()?).ok());
     match stat {
-        Some(stat) => Ok(Stat::is_injected(&stat, &container.created)),
-        None if answer.status() == reqwest::StatusCode::NOT_FOUND => Ok(false),
+        Some(stat) => Ok(Some(stat)),
+        None if answer.status() == reqwest::StatusCode::NOT_FOUND => Ok(None),
         None => Err(docker().error(format!("answered {} for {path}", answer.status()))),
     }
 }
@@ -100,6 +123,20 @@ mod tests {
         ] {
             let stat = Stat { mode, mtime: mtime.to_owned() };
             assert_eq!(stat.is_injected("2026-11-21T02:00:00.7Z"), expected, "{stat:?}");
+        }
+    }
+
+    #[test]
+    fn only_a_file_from_the_first_seconds_is_of_the_entry_point() {
+        for (mtime, expected) in
+            [("02:00:00.9", true), ("02:00:09", true), ("02:00:12", false), ("01:00:00", false)]
+        {
+            let stat = Stat { mode: 0o644, mtime: format!("2026-11-21T{mtime}Z") };
+            assert_eq!(
+                stat.is_written_soon_after("2026-11-21T02:00:00.7Z".parse().unwrap()),
+                expected,
+                "{mtime}"
+            );
         }
     }
 

@@ -1,0 +1,306 @@
+//! Looks at the host after the command of a trial, and takes its change back if something no longer works.
+
+use super::update_open;
+use crate::{
+    changes::{
+        diagnoses,
+        local_undo::{record_after_undo, wait_for_turn},
+        restoration::{CHECK_EVERY, CHECKS_AT_ONCE, Restoration, is_about_a_service},
+    },
+    checks::check_runner,
+    context::Daemon,
+    guards::lockout::{self, NetworkEnd},
+    outgoing,
+    steps::step_error::StepError,
+};
+use futures::{StreamExt, stream};
+use node_changes::{
+    Symptom, age_of,
+    trial::{Trial, TrialEnd, TrialReach, TrialRecord, TrialWayBack},
+};
+use node_probes::checks::watched::has_no_port;
+use node_system::{HostResult, services::uptime};
+use protocol::{
+    document::Probe,
+    types::{id::Name, service_health::ServiceHealth},
+};
+use protocol_watch::{Recovery, TrialLook, TrialProof};
+use std::{
+    collections::BTreeSet,
+    time::{Duration, SystemTime},
+};
+use tokio::time::{Instant, sleep};
+
+/// Each search for the cause reads logs. One mistake can break a hundred sites.
+const SEARCHES_MAX: usize = 3;
+const NAMED_MAX: usize = 5;
+
+type Ending = (TrialEnd, Vec<String>);
+
+/// One run of all checks.
+#[derive(Debug, Default)]
+struct Round {
+    /// Those that have passed before, worst first.
+    looks: Vec<(TrialLook, Option<Symptom>, Name)>,
+    /// The services of which a check passes, and none fails.
+    working: BTreeSet<String>,
+}
+
+impl Round {
+    async fn run(daemon: &Daemon, trial: &Trial) -> Self {
+        let facts = &daemon.host.facts;
+        let mut names = trial.passing.clone();
+        names.extend(
+            daemon
+                .agent()
+                .view()
+                .report(daemon.me)
+                .into_iter()
+                .flat_map(|it| it.checks.keys().cloned()),
+        );
+        facts.forget();
+        let run = |name: Name| async move {
+            let call = daemon.agent().signed_check(&name);
+            // A new agent has not found its services yet.
+            let Ok((check, variables)) = call else {
+                return Some((TrialLook::Unclear, None, name, None));
+            };
+            if !is_about_a_service(&check) {
+                return None;
+            }
+            let judged = Box::pin(check_runner::judge(daemon, &check, variables)).await;
+            let (found, lacks_port) = (judged.finding(), has_no_port(facts, &check, &judged).await);
+            let symptom = crate::changes::failures::symptom(&check, &found.details, &found.summary);
+            let is_site = matches!(check.probe, Probe::Site(_));
+            let is_proven =
+                ServiceHealth::is_proven_by(found.verdict, &found.details) && !lacks_port;
+            Some((
+                TrialLook::of(&name, &found, [is_site, lacks_port]),
+                symptom,
+                name,
+                Some(is_proven),
+            ))
+        };
+        let all: Vec<_> = stream::iter(names).map(run).buffered(CHECKS_AT_ONCE).collect().await;
+        let mut round = Self::default();
+        for (look, symptom, name, is_proven) in all.into_iter().flatten() {
+            round.working.extend(
+                symptom
+                    .as_ref()
+                    .filter(|_| is_proven == Some(true))
+                    .and_then(|it| it.service.clone()),
+            );
+            round.looks.extend(trial.passing.contains(&name).then_some((look, symptom, name)));
+        }
+        round.looks.sort_by(|a, b| b.0.cmp(&a.0));
+        round
+    }
+
+    fn worst(&self, daemon: &Daemon, trial: &Trial) -> TrialLook {
+        let began = uptime().saturating_sub(age_of(trial.command.began_at));
+        let memory = daemon.host.facts.services();
+        let of_work =
+            match memory.ask(|it| it.with_harm(Recovery::Serves(None), None, began, uptime())) {
+                Recovery::Serves(harm) | Recovery::Unproven(harm) => harm.map(TrialLook::from),
+                Recovery::Fails(why) => Some(TrialLook::Fails(why)),
+            };
+        of_work.max(self.looks.first().map(|it| it.0.clone())).unwrap_or(TrialLook::Works)
+    }
+
+    fn failing(&self) -> impl Iterator<Item = (&Option<Symptom>, &Name)> {
+        self.looks.iter().filter(|it| it.0 > TrialLook::Unclear).map(|it| (&it.1, &it.2))
+    }
+}
+
+async fn watch(daemon: &Daemon, trial: &Trial) -> (Result<(), String>, Round) {
+    let (began, mut proof) = (Instant::now(), TrialProof::default());
+    loop {
+        let round = Round::run(daemon, trial).await;
+        match proof.record(began.elapsed(), round.worst(daemon, trial)) {
+            Some(result) => return (result, round),
+            None => sleep(CHECK_EVERY).await,
+        }
+    }
+}
+
+async fn tell(daemon: &Daemon, lines: Vec<String>) {
+    let lines = Vec::from_iter(lines.iter().map(|it| String::from(outgoing::redacted(daemon, it))));
+    update_open(daemon, |it| it.lines.extend(lines)).await;
+}
+
+pub(super) async fn judge(daemon: &Daemon, trial: Trial) -> HostResult<Ending> {
+    if let Some(way_back) = trial.way_back.clone() {
+        return Ok(Box::pin(take_back(daemon, &trial, way_back, true)).await);
+    }
+    // A host that is cut off also loses the servers that its services need, so its network comes first.
+    let network = Box::pin(lockout::judge_for_trial(daemon, trial.was_paused)).await;
+    let is_back = matches!(network, NetworkEnd::TakenBack(_));
+    if let NetworkEnd::TakenBack(line) | NetworkEnd::StillCutOff(line) = &network {
+        tell(daemon, vec![line.clone()]).await;
+    }
+    let (result, round) = Box::pin(watch(daemon, &trial)).await;
+    let record =
+        TrialRecord::read(&daemon.host.changes, &daemon.host.facts, &trial.command).await?;
+    match (result, network) {
+        (Ok(()), NetworkEnd::Unchanged) => {
+            return Ok(proof(daemon, &trial, record.reach().await?, &round, None));
+        }
+        (Ok(()), NetworkEnd::Changed { is_reached }) => {
+            return Ok(proof(daemon, &trial, record.reach().await?, &round, Some(is_reached)));
+        }
+        (Ok(()), NetworkEnd::StillCutOff(_)) => return Ok((TrialEnd::StillFails, Vec::new())),
+        (Ok(()), NetworkEnd::TakenBack(_)) => {}
+        (Err(why), _) => tell(daemon, vec![format!("since this command, {why}")]).await,
+    }
+    let mut failing = Box::pin(involved_in(daemon, &round)).await?;
+    if failing.is_empty() && !is_back {
+        // Only the work of a service shows it, or a check that names none.
+        failing.extend(record.reach().await?.services);
+    }
+    let found = record.way_back(failing.clone()).await?;
+    let check = round.failing().next().map(|it| it.1.clone());
+    if found.undo.is_empty() {
+        let first = match &found.risks[..] {
+            [] if is_back && check.is_none() => return Ok((TrialEnd::TakenBack, found.stays)),
+            [] => "nothing was taken back, because the command has made no change that can go back",
+            _ => {
+                "nothing was taken back, because a person must decide: see `hearten undo`, or wait for the message"
+            }
+        };
+        return Ok((
+            TrialEnd::StillFails,
+            [vec![first.to_owned()], found.risks, found.stays].concat(),
+        ));
+    }
+    let others = Vec::from_iter(found.services.into_iter().filter(|it| !failing.contains(it)));
+    let way_back = TrialWayBack {
+        undo: found.undo,
+        involved: [failing, others].concat(),
+        check,
+        stays: found.stays,
+    };
+    update_open(daemon, |it| it.way_back = Some(way_back.clone())).await;
+    Ok(Box::pin(take_back(daemon, &trial, way_back, false)).await)
+}
+
+/// The services of the failing checks, and those that they use. It tells the caller what they log.
+async fn involved_in(daemon: &Daemon, round: &Round) -> HostResult<Vec<String>> {
+    let mut all = Vec::new();
+    for (place, symptom) in round.failing().filter_map(|it| it.0.clone()).enumerate() {
+        all.extend(symptom.service.clone());
+        if place < SEARCHES_MAX {
+            let found = Box::pin(diagnoses::investigate_symptom(daemon, symptom)).await?;
+            let symptoms = Vec::from_iter(found.symptoms().iter().map(ToString::to_string));
+            if place == 0 && !symptoms.is_empty() {
+                tell(daemon, vec![symptoms.join("; ")]).await;
+            }
+            all.extend(found.involved);
+        }
+    }
+    // A service must come before those that it uses.
+    let mut seen = BTreeSet::new();
+    let mut all = Vec::from_iter(all.into_iter().rev().filter(|it| seen.insert(it.clone())));
+    all.reverse();
+    Ok(all)
+}
+
+async fn take_back(
+    daemon: &Daemon,
+    trial: &Trial,
+    way_back: TrialWayBack,
+    is_resumed: bool,
+) -> Ending {
+    let TrialWayBack { undo, involved, check, stays } = way_back;
+    let restoring = async {
+        let _turn = wait_for_turn(daemon)
+            .await
+            .ok_or(StepError::declined("a step keeps running on this host"))?;
+        if is_resumed {
+            wait_for_checks(daemon, trial).await;
+        }
+        let check = check.and_then(|it| daemon.agent().signed_check(&it).ok());
+        let began = SystemTime::now().checked_sub(age_of(trial.command.began_at));
+        let restoration = Restoration {
+            resumes_since: began.filter(|_| is_resumed),
+            ..Restoration::of(daemon, undo, involved, check.as_ref())
+        };
+        let result = restoration.run(format!("trial-{}", trial.command.began_at), None).await;
+        record_after_undo(daemon).await;
+        result
+    };
+    let (end, mut lines) = match Box::pin(restoring).await {
+        Ok(done) => {
+            let round = Round::run(daemon, trial).await;
+            match round.failing().next() {
+                None => (
+                    TrialEnd::TakenBack,
+                    vec![done, "all that has worked before works again".to_owned()],
+                ),
+                Some((_, name)) => {
+                    (TrialEnd::StillFails, vec![done, format!("check \"{name}\" still fails")])
+                }
+            }
+        }
+        Err(StepError::Declined { reason, .. }) => {
+            (TrialEnd::StillFails, vec![format!("nothing was taken back: {reason}")])
+        }
+        Err(StepError::Failed(why) | StepError::Unfinished(_, why)) => {
+            (TrialEnd::StillFails, vec![format!("the undo has failed: {why}")])
+        }
+    };
+    lines.extend(stays);
+    (end, lines)
+}
+
+/// A new agent must first find its services. One that is gone doesn't hold up the undo for long.
+async fn wait_for_checks(daemon: &Daemon, trial: &Trial) {
+    let deadline = Instant::now() + Duration::from_secs(20);
+    while Instant::now() < deadline
+        && trial.passing.iter().any(|it| daemon.agent().signed_check(it).is_err())
+    {
+        sleep(CHECK_EVERY).await;
+    }
+}
+
+fn first_of(all: &[String]) -> String {
+    let more = all.len().checked_sub(NAMED_MAX + 1).map(|it| format!(" and {} more", it + 1));
+    all[..all.len().min(NAMED_MAX)].join(", ") + &more.unwrap_or_default()
+}
+
+/// Nothing has failed. `is_reached` says whether the neighbors have confirmed a change of the network.
+fn proof(
+    daemon: &Daemon,
+    trial: &Trial,
+    reach: TrialReach,
+    round: &Round,
+    is_reached: Option<bool>,
+) -> Ending {
+    let TrialReach { services, unloaded, unwatched, has_firewall } = reach;
+    let is_reached = is_reached.or(has_firewall.then_some(false));
+    let loaded = daemon.host.facts.services().ask(|it| it.latest_loads(None, uptime())).changed;
+    let has_restart = uptime().saturating_sub(loaded) < age_of(trial.command.began_at)
+        && !round.working.is_empty();
+    let unseen = services.iter().filter(|it| !round.working.contains(*it));
+    let is_untouched = services.is_empty() && is_reached.is_none() && !has_restart;
+    let gaps = (unloaded.iter().map(|(service, name)| format!("{service} has not loaded {name}")))
+        .chain(unseen.map(|it| format!("no check shows that {it} works")))
+        .chain(
+            (is_reached == Some(false))
+                .then(|| "no other host can confirm the change of the network".to_owned()),
+        )
+        .chain(is_untouched.then(|| "the command has touched no watched service".to_owned()));
+    let (end, first) = match (Vec::from_iter(gaps), Vec::from_iter(services.iter().cloned())) {
+        (gaps, _) if !gaps.is_empty() => {
+            (TrialEnd::NotProven, format!("not proven: {}", first_of(&gaps)))
+        }
+        (_, names) if names.is_empty() => {
+            (TrialEnd::Works, "the change stays, and all still works".to_owned())
+        }
+        (_, names) => {
+            (TrialEnd::Works, format!("the change stays, and has worked in {}", first_of(&names)))
+        }
+    };
+    let rest =
+        (!unwatched.is_empty()).then(|| format!("no watched service has {}", first_of(&unwatched)));
+    (end, [first].into_iter().chain(rest).collect())
+}

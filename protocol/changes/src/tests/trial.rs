@@ -1,0 +1,111 @@
+//! What a command has changed, and what of that goes back.
+
+use super::*;
+
+const NGINX: &str = "nginx.service";
+
+fn anna() -> Option<Author> {
+    Some(Author::User("anna".to_owned()))
+}
+
+/// Anna's command runs from second 9,000 to 9,010.
+fn command() -> TrialCommand {
+    let caller = Caller { author: anna(), has_login: true };
+    TrialCommand {
+        caller,
+        began_at: at(9_000),
+        ended_at: Some(at(9_010)),
+        accepts_migration: false,
+    }
+}
+
+impl Server {
+    fn after_trial(&self, failing: &str, command: &TrialCommand) -> (Vec<String>, TrialUndo) {
+        let on_host = |_: &[Undo]| Ok(Plan::default());
+        let found =
+            self.failure(|it| it.record().trial_undo(command, &[failing.to_owned()], &on_host));
+        (found.undo.iter().map(|it| it.path.clone()).collect(), found)
+    }
+}
+
+#[test]
+fn all_of_the_command_goes_back_and_nothing_of_others() {
+    let mut server = Server::new();
+    server.write(MAIN, "gzip on;", 8_999);
+    server.write_as(anna(), SITE, "listen 81;\nproxy_pass http://127.0.0.1:9000;", 9_001);
+    server.write("/etc/nginx/new.conf", "gzipp on;", 9_002);
+    server.write("/etc/hosts", "127.0.0.2 cache.internal", 9_003);
+    server.write_as(Some(Author::Unit("puppet.service".to_owned())), "/etc/motd", "hi", 9_004);
+    server.write("/etc/nginx/later.conf", "gzip on;", 9_011);
+    server.write("firewall", "policy drop;", 9_005);
+    server.involved[0].loaded_at = at(9_006);
+    let (undone, found) = server.after_trial(NGINX, &command());
+    assert_eq!(undone, ["/etc/hosts", "/etc/nginx/new.conf", SITE], "{found:?}");
+    assert_eq!(found.services, [NGINX]);
+    assert_eq!(
+        found.stays,
+        [
+            "These stay as they are: the firewall",
+            "Others have changed these, so they stay: /etc/motd, /etc/nginx/later.conf"
+        ]
+    );
+}
+
+#[test]
+fn password_of_the_failing_service_stops_the_undo_and_that_of_another_one_stays() {
+    let mut server = Server::new();
+    server.write(MAIN, "gzipp off;", 9_001);
+    server.write(ENVIRONMENT, "MODE=live\nCACHE=cache.internal\nDB_PASSWORD=yam-root", 9_002);
+    let (undone, found) = server.after_trial("shop.service", &command());
+    assert!(undone.is_empty() && found.risks[0].ends_with(ENVIRONMENT), "{found:?}");
+    let (undone, found) = server.after_trial(NGINX, &command());
+    assert!(undone == [MAIN] && found.stays[0].ends_with(ENVIRONMENT), "{found:?}");
+}
+
+#[test]
+fn code_beside_a_database_only_goes_back_if_the_caller_accepts_a_migration() {
+    for (has_database, accepts_migration, is_undone) in
+        [(false, false, true), (true, false, false), (true, true, true)]
+    {
+        let mut server = Server::with_application();
+        server.shop().record_connections(
+            has_database.then(|| ([10, 0, 0, 5], 5432).into()).into_iter().collect(),
+        );
+        server.write("/srv/shop/app.py", "import a", 0);
+        server.write("/srv/shop/app.py", "import b", 9_001);
+        let (undone, found) =
+            server.after_trial("shop.service", &TrialCommand { accepts_migration, ..command() });
+        assert_eq!([!undone.is_empty(), found.risks.is_empty()], [is_undone; 2], "{found:?}");
+    }
+}
+
+#[test]
+fn data_that_the_command_has_imported_stays() {
+    const PRICES: &str = "/srv/shop/prices.yml";
+    let mut server = Server::with_application();
+    server.write(PRICES, "tea: 1", 0);
+    server.write_as(anna(), PRICES, "tea: 2", 9_001);
+    server.history.touches.values_mut().for_each(|it| it.read_by.clear());
+    let (undone, found) = server.after_trial("shop.service", &command());
+    assert!(undone.is_empty() && found.stays[0].ends_with("may be data"), "{found:?}");
+}
+
+#[test]
+fn edit_only_counts_as_loaded_after_a_reload_that_has_worked() {
+    for (loaded, is_rejected, is_loaded) in
+        [(100, false, false), (9_002, true, false), (9_002, false, true)]
+    {
+        let mut server = Server::new();
+        server.write(MAIN, "gzip on;", 9_001);
+        server.write("/etc/motd", "hi", 9_001);
+        (server.involved[0].loaded_at, server.involved[0].has_rejected_reload) =
+            (at(loaded), is_rejected);
+        let expected = TrialReach {
+            services: [NGINX.to_owned()].into(),
+            unloaded: Vec::from_iter((!is_loaded).then(|| (NGINX.to_owned(), MAIN.to_owned()))),
+            unwatched: vec!["/etc/motd".to_owned()],
+            has_firewall: false,
+        };
+        assert_eq!(server.failure(|it| it.record().trial_reach(&command())), expected);
+    }
+}

@@ -1,0 +1,245 @@
+//! Says what the command of `hearten try` has changed, which services have loaded that, and what goes back.
+//!
+//! The host was recorded right before the command, so no search has to find the cause.
+
+use crate::{
+    change::Change,
+    diagnosis::Undo,
+    offer::UndoPlan,
+    plan::PlanOnHost,
+    ranked::{Origin, Ranked},
+    record::{Record, ServiceNow},
+    risk::{Risk, listed},
+    service::Service,
+    touch::Author,
+    version::Subject,
+};
+use protocol_types::time::Timestamp;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// Who runs the command. Stored on the host as JSON.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Caller {
+    pub author: Option<Author>,
+    /// Without a login, the command is another author as soon as it changes its user.
+    pub has_login: bool,
+}
+
+/// One run of a command. Stored on the host as JSON.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TrialCommand {
+    pub caller: Caller,
+    pub began_at: Timestamp,
+    /// `None` while it runs.
+    pub ended_at: Option<Timestamp>,
+    pub accepts_migration: bool,
+}
+
+/// Where the changes of a command have arrived.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct TrialReach {
+    /// The services that have one of them.
+    pub services: BTreeSet<String>,
+    /// Each with the first change that it has not loaded.
+    pub unloaded: Vec<(String, String)>,
+    /// The changes that belong to no service.
+    pub unwatched: Vec<String>,
+    /// Only other hosts can confirm such a change.
+    pub has_firewall: bool,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct TrialUndo {
+    /// Empty if nothing can go back, or a person must decide.
+    pub undo: Vec<Undo>,
+    /// The services that have loaded one of these changes.
+    pub services: Vec<String>,
+    /// Sentences about what a person must weigh first.
+    pub risks: Vec<String>,
+    /// A sentence for each change that stays.
+    pub stays: Vec<String>,
+}
+
+impl TrialCommand {
+    /// Most commands end before the agent sees them, so an unknown author counts as its own.
+    fn has_made(&self, change: &Change) -> bool {
+        let is_other = change.author.as_ref().is_some_and(|it| match (it, &self.caller.author) {
+            (Author::User(_), Some(Author::User(_))) if !self.caller.has_login => false,
+            (_, own) => own.as_ref().is_some_and(|own| own != it) && !it.is_hearten(),
+        });
+        !is_other && self.ended_at.is_none_or(|end| change.at <= end)
+    }
+}
+
+impl Record<'_> {
+    /// Its own ones, and those of others.
+    fn changes_during(self, command: &TrialCommand) -> (Vec<Change>, Vec<Change>) {
+        let is_written = |path: &str| self.services.values().any(|it| it.written.contains(path));
+        let mut all = self.changes_since(command.began_at, |_| true);
+        all.extend(
+            self.history
+                .unrecorded_changes(command.began_at, self.host)
+                .into_iter()
+                .filter(|it| it.author.is_some()),
+        );
+        all.retain(|it| {
+            it.is_significant()
+                && (it.keeps_content() || !it.subject.path().is_some_and(is_written))
+        });
+        all.into_iter().partition(|it| command.has_made(it))
+    }
+
+    fn is_of(self, change: &Change, (name, service): (&String, &Service)) -> bool {
+        match &change.subject {
+            Subject::File(path) => {
+                service.role_of(path).is_some() || service.sources.contains(path)
+            }
+            Subject::Container(container) => container == name,
+            Subject::Packages => change.packages().any(|it| self.host.is_package_of(it, service)),
+            Subject::Firewall | Subject::Mounts => false,
+        }
+    }
+
+    fn has_loaded(self, now: &ServiceNow, change: &Change, command: &TrialCommand) -> bool {
+        let Some(service) = self.services.get(&now.name) else { return false };
+        let is_loaded_since = |at| now.loaded_at >= at && !now.has_rejected_reload;
+        match &change.subject {
+            // Compose leaves the containers alone for which nothing has changed.
+            Subject::File(path) if service.sources.contains(path) => {
+                self.involved.iter().any(|it| {
+                    it.loaded_at >= change.at
+                        && self.services.get(&it.name).is_some_and(|it| it.sources.contains(path))
+                })
+            }
+            Subject::File(path) => {
+                service.only_accesses(path)
+                    || change.keeps_content()
+                    || is_loaded_since(change.at)
+                    // A reload that fails has read it too.
+                    || (self.history.read_at(change, &now.name).is_some() && !now.has_rejected_reload)
+            }
+            // A package restarts its service before its installation ends.
+            Subject::Packages => is_loaded_since(command.began_at),
+            Subject::Container(_) | Subject::Firewall | Subject::Mounts => true,
+        }
+    }
+
+    /// A service only counts as having loaded a change if it is among the involved ones.
+    pub fn trial_reach(self, command: &TrialCommand) -> TrialReach {
+        let (mut reach, (changes, _)) = (TrialReach::default(), self.changes_during(command));
+        reach.has_firewall = changes.iter().any(|it| it.subject == Subject::Firewall);
+        let mut owned = BTreeSet::from([&Subject::Firewall]);
+        for entry @ (name, _) in self.services {
+            let own = Vec::from_iter(changes.iter().filter(|it| self.is_of(it, entry)));
+            let now = self.involved.iter().find(|it| it.name == *name);
+            let unloaded =
+                own.iter().find(|it| !now.is_some_and(|now| self.has_loaded(now, it, command)));
+            reach.unloaded.extend(unloaded.map(|it| (name.clone(), it.name())));
+            reach.services.extend((!own.is_empty()).then(|| name.clone()));
+            owned.extend(own.iter().map(|it| &it.subject));
+        }
+        reach.unwatched =
+            changes.iter().filter(|it| !owned.contains(&it.subject)).map(Change::name).collect();
+        reach
+    }
+
+    /// `failing` has the services that the failure involves. A risk for one of them stops the whole undo.
+    pub fn trial_undo(
+        self,
+        command: &TrialCommand,
+        failing: &[String],
+        on_host: PlanOnHost<'_>,
+    ) -> TrialUndo {
+        let everyone = self.with_idle_services();
+        let record = Record { involved: &everyone, passed_at: command.began_at, ..self };
+        let failing =
+            Vec::from_iter(self.services.iter().filter(|(name, _)| failing.contains(name)));
+        let ((changes, others), mut found) = (self.changes_during(command), TrialUndo::default());
+        let has_packages = changes.iter().any(|it| it.subject == Subject::Packages);
+        let has_package =
+            |name: &str| failing.iter().any(|(_, it)| self.host.is_package_of(name, it));
+        let candidates = |it: &Change| record.candidates(it, Origin::Command, has_package);
+        let (mut chosen, mut risks) = (Vec::new(), BTreeSet::new());
+        let mut unasked =
+            Vec::from_iter(changes.iter().filter(|it| candidates(it).is_empty()).map(Change::name));
+        for one in record.as_wholes(changes.clone(), candidates) {
+            let is_needed = failing.iter().any(|it| self.is_of(&one.change, *it));
+            let is_watched = self.services.iter().any(|it| self.is_of(&one.change, it));
+            let plan = record.plan(std::slice::from_ref(&one), on_host);
+            match plan.map(|it| risks_of(it, command)) {
+                // The scripts of the packages that stay have written it.
+                _ if has_packages && !is_watched => unasked.push(one.name()),
+                Ok(own) if own.is_empty() => chosen.push(one),
+                Ok(own) if is_needed => risks.extend(own),
+                Ok(_) => unasked.push(one.name()),
+                Err(refusal) => found.stays.push(format!(
+                    "{} stays, because {}",
+                    one.name(),
+                    refusal.with_advice()
+                )),
+            }
+        }
+        found.stays.extend(
+            (!unasked.is_empty()).then(|| format!("These stay as they are: {}", listed(unasked))),
+        );
+        let others = listed(others.iter().map(Change::name));
+        found.stays.extend(
+            (!others.is_empty())
+                .then(|| format!("Others have changed these, so they stay: {others}")),
+        );
+        if risks.is_empty() {
+            self.add_plan(
+                &mut found,
+                record.plan(&chosen, on_host).map_err(|it| it.with_advice()),
+                &chosen,
+                command,
+            );
+        } else {
+            found.risks = sentences_of(&risks);
+        }
+        found
+    }
+
+    fn add_plan(
+        self,
+        found: &mut TrialUndo,
+        plan: Result<UndoPlan, String>,
+        chosen: &[Ranked],
+        command: &TrialCommand,
+    ) {
+        match plan {
+            Ok(plan) => found.undo = plan.all,
+            Err(why) => return found.stays.insert(0, format!("Nothing goes back, because {why}")),
+        }
+        let has_loaded = |now: &&ServiceNow| {
+            let entry = self.services.get_key_value(&now.name);
+            let mut own =
+                chosen.iter().filter(|it| entry.is_some_and(|entry| self.is_of(&it.change, entry)));
+            own.any(|it| self.has_loaded(now, &it.change, command))
+        };
+        found.services =
+            self.involved.iter().filter(has_loaded).map(|it| it.name.clone()).collect();
+    }
+}
+
+fn risks_of(plan: UndoPlan, command: &TrialCommand) -> BTreeSet<Risk> {
+    plan.risks
+        .into_iter()
+        .filter(|it| *it != Risk::Migration || !command.accepts_migration)
+        .collect()
+}
+
+/// No question is shown, so they also name what its action would.
+fn sentences_of(risks: &BTreeSet<Risk>) -> Vec<String> {
+    let unsaid = [
+        (Risk::Renamed, "A file or a folder may have been moved aside on purpose"),
+        (Risk::AccessToTree, "All in a folder would get another owner"),
+        (
+            Risk::Migration,
+            "The new code may have migrated a database; --accept-migration goes back anyway",
+        ),
+    ];
+    let unsaid = unsaid.into_iter().filter(|(risk, _)| risks.contains(risk));
+    Risk::sentences(risks).into_iter().chain(unsaid.map(|(_, it)| it.to_owned())).collect()
+}
