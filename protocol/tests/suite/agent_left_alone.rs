@@ -44,7 +44,7 @@ fn check_that_flaps_for_half_an_hour_is_reported_once_and_not_repaired() {
     assert_eq!(told(&driver), [("ops".to_owned(), NotificationKind::Called)]);
     assert_eq!(driver.executed().len(), repairs);
     let text = messages(&driver).remove(0).text;
-    assert!(text.starts_with("web-2: check \"web\" has no clear result.\nIts result ch"), "{text}");
+    assert!(text.starts_with("web-2: check \"web\" has no clear result.\nits result ch"), "{text}");
     // It is stable now, but fails. So the runbook repairs it.
     find(&mut driver, "web", Verdict::Fail);
     driver.until("repaired", |driver| driver.executed().len() > repairs);

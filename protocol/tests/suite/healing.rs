@@ -1,14 +1,14 @@
 //! Restarts that ask no one, standing approvals, and failures that return.
 
 use crate::common::{
-    Mesh,
+    Mesh, at,
     calls::{messages, notifier, order},
     driver::{Driver, Effect},
-    id,
+    id, ordered,
 };
 use protocol::{
     ledger::incident::NotificationKind::{self, *},
-    record::operator_command::Action,
+    record::{Record, operator_command::Action},
     types::{
         format::Format,
         healing::{Cure, EarlierOutages, LeftDown},
@@ -412,7 +412,8 @@ fn approval_of_an_outdated_undo_leads_to_the_present_question() {
         assert_eq!(driver.incident().asks_for_undo(), questions == 2);
         driver.effects.insert("undo".to_owned(), Effect::Fails);
         if questions == 2 {
-            order(&mut driver, Action::Approve { incident });
+            let order = ordered(8, at(driver.now), Action::Approve { incident });
+            driver.write(Record::Ordered { order }).expect("it asks");
             driver.pass(60_000);
             assert_last_says(&driver, "The undo failed");
         }
