@@ -66,7 +66,7 @@ impl TrialCommand {
     fn has_made(&self, change: &Change) -> bool {
         let is_other = change.author.as_ref().is_some_and(|it| match (it, &self.caller.author) {
             (Author::User(_), Some(Author::User(_))) if !self.caller.has_login => false,
-            (_, own) => own.as_ref().is_some_and(|own| own != it) && !it.is_hearten(),
+            (_, own) => own.as_ref().is_some_and(|own| own != it),
         });
         !is_other && self.ended_at.is_none_or(|end| change.at <= end)
     }

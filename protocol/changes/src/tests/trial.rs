@@ -52,6 +52,15 @@ fn all_of_the_command_goes_back_and_nothing_of_others() {
 }
 
 #[test]
+fn file_that_the_agent_writes_meanwhile_stays() {
+    let mut server = Server::new();
+    let agent = Some(Author::Unit("hearten.service".to_owned()));
+    server.write_as(agent, "/etc/apt/apt.conf.d/81hearten-holds", "hold 1;", 9_001);
+    server.write(MAIN, "gzipp off;", 9_002);
+    assert_eq!(server.after_trial(NGINX, &command()).0, [MAIN]);
+}
+
+#[test]
 fn password_of_the_failing_service_stops_the_undo_and_that_of_another_one_stays() {
     let mut server = Server::new();
     server.write(MAIN, "gzipp off;", 9_001);
