@@ -81,10 +81,11 @@ class Conditions:
     condition: Condition | None = None
     has_rivals: bool = False
     is_latent: bool = False
+    is_of_changes: bool = False
 
     def flags(self) -> str:
         flags = " --busy" * self.is_busy + " --after-work" * self.is_after_work + " --rivals" * self.has_rivals + " --latent" * self.is_latent
-        return flags + f" --condition {self.condition}" * bool(self.condition)
+        return flags + " --changes" * self.is_of_changes + f" --condition {self.condition}" * bool(self.condition)
 
 
 class Installation:
@@ -132,7 +133,9 @@ class Installation:
         site = Site(self.stack, self.number)
         if self.conditions.is_latent:
             return self.play_latent(played, latent.LatentGenerator(played.seed, site, self.world).plan(), decisions)
-        plan = public.plan(played.seed, site) or Generator(played.seed, site, self.world).plan(self.conditions.is_after_work)
+        generator = Generator(played.seed, site, self.world)
+        choose = generator.plan_of_change if self.conditions.is_of_changes else generator.plan
+        plan = public.plan(played.seed, site) or choose(self.conditions.is_after_work)
         plan = dataclasses.replace(plan, is_busy=plan.is_busy or self.conditions.is_busy, condition=self.conditions.condition or plan.condition)
         # A job must end. So must the stop of a deadlocked server, which systemd only kills after 90 seconds.
         seconds = JOB_SECONDS + LAST_SECONDS + EVERY * 2 if self.stack.bugs else WATCHED

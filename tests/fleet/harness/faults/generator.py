@@ -1,6 +1,7 @@
 """Chooses the events of a round from its seed, and from the survey of its stack. It is pure, and knows no program."""
 
 import collections
+import dataclasses
 import random
 import re
 import shlex
@@ -57,6 +58,18 @@ class Generator:
             kinds[self.two_faults] = 20
         if self.site.stack.bugs:
             kinds = Ailments(self.site, self.dice).kinds() | {self.rush: 4}
+        return self.plan_of(kinds, is_after_work)
+
+    def plan_of_change(self, is_after_work: bool = False) -> Plan:
+        """Each second seed puts its change on trial."""
+        is_tried = self.seed % 2 == 1
+        kinds = {self.edit: 30, self.file: 20, self.release: 15 * bool(self.site.stack.deploy), self.good_change: 12}
+        plan = self.plan_of(kinds | real_changes.kinds(self, has_other_authors=not is_tried), is_after_work)
+        # The other conditions come after a trial has ended.
+        has_condition = not is_tried or plan.condition == Condition.QUIET
+        return dataclasses.replace(plan, is_tried=is_tried, condition=plan.condition if has_condition else Condition.NONE)
+
+    def plan_of(self, kinds: dict, is_after_work: bool) -> Plan:
         event = self.dice.choices(list(kinds), list(kinds.values()))[0]()
         self.host = self.first
         work = None
@@ -69,7 +82,7 @@ class Generator:
                                                    or any(is_within(path, [self.site.folder]) for path in event.touched)):
                 work = self.new_name() if is_after_work else None
         return Plan(event, work, self.dice.choice([0, 15, 15]), is_busy=self.dice.random() < BUSY_ROUNDS, condition=self.condition(event),
-                    is_strict=is_strict)
+                    is_strict=self.seed >= FIRST_STRICT_SEED)
 
     def condition(self, event):
         """Only a change of files outlasts a reboot, and a version can be deployed only once."""
@@ -221,6 +234,9 @@ class Generator:
     def work(self):
         self.host = self.dice.choice(self.site.stack.hosts)
         return self.dice.choice([self.new_setting, self.planned_stop, self.planned_stop, self.rush, *self.routines()])()
+
+    def good_change(self) -> Event:
+        return self.dice.choice([one for one in [self.new_setting, *self.routines()] if one not in (self.backup, self.rotation)])()
 
     def routines(self):
         is_first = self.host == self.first

@@ -13,6 +13,8 @@ VOLATILE = ["/tmp", "/var/tmp", "/var/cache", "/var/lib/hearten"]
 LOGS = "/var/log"
 # A queue there can be empty whenever the survey looks.
 SPOOL = "/var/spool"
+# PostgreSQL removes these at a start or a promotion, which may come on one side only.
+REMOVED_BY_SERVERS = ["pg_internal.init", "standby.signal"]
 # A container that starts during the round has another ID on each side.
 CONTAINER_ID = re.compile(r"\b[0-9a-f]{64}\b")
 
@@ -29,7 +31,9 @@ def harmed_files(plan, survey, side, twin):
         is_passing = path in survey["written"] or is_new or PurePosixPath(path).parent in tidied
         if is_new and CONTAINER_ID.search(path) and CONTAINER_ID.sub("ID", path) in (CONTAINER_ID.sub("ID", one) for one in removed):
             return True
-        return is_within(path, removed) or (is_data(path, survey) and is_passing) or (is_new and is_within(path, [SPOOL]))
+        if is_within(path, removed) or (is_data(path, survey) and PurePosixPath(path).name in REMOVED_BY_SERVERS):
+            return True
+        return (is_data(path, survey) and is_passing) or (is_new and is_within(path, [SPOOL]))
 
     def may_change(path):
         is_put_back = is_within(path, event.touched) and (event.kind != "release" or path in twin["changes"] or is_within(path, removed))

@@ -70,6 +70,8 @@ class Plan:
     is_latent: bool = False
     # The judge also counts a passing outage after a restart, and a green page.
     is_strict: bool = False
+    # With the agent, the event is one command of `hearten try`.
+    is_tried: bool = False
 
     @classmethod
     def of(cls, stored):
@@ -80,7 +82,7 @@ class Plan:
 
     def __str__(self):
         condition = f"[{self.condition}] " * (self.condition != Condition.NONE)
-        return f"{condition}{'while busy, ' * self.is_busy}{self.event.text}" + (f" (after: {self.work.text})" if self.work else "")
+        return f"{condition}{'while busy, ' * self.is_busy}{'on trial, ' * self.is_tried}{self.event.text}" + (f" (after: {self.work.text})" if self.work else "")
 
 
 # These patterns mean the same in Python and in Rust.

@@ -75,11 +75,11 @@ def update(generator) -> Event:
     return Event("work", f"update the package of {unit}", [generator.script(UPDATE.format(unit=unit))], [r"\+new1\b"])
 
 
-def kinds(generator) -> dict:
+def kinds(generator, has_other_authors: bool = True) -> dict:
     """The further kinds of events for this seed, with their weights."""
     dice = generator.dice
     if generator.seed < FIRST_SEED:
         return {}
-    return {lambda: by_another_author(dice, dice.choice([generator.edit, generator.edit, generator.file])()): 20,
+    return {lambda: by_another_author(dice, dice.choice([generator.edit, generator.edit, generator.file])()): 20 * has_other_authors,
             lambda: together(dice, generator.edit(), generator.edit()): 10,
             lambda: new_file(generator): 8, lambda: new_password(generator): 4, lambda: update(generator): 4}

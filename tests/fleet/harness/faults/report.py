@@ -1,10 +1,11 @@
 """The tables of a run."""
 
 import statistics
+from collections.abc import Callable
 
 from . import latent
-from .cures import CURES
-from .judge import OUTCOMES
+from .cures import CURES, FILES
+from .judge import NOT_PROVEN, OUTCOMES
 from .plan import Plan
 
 SCORE = {"outages": lambda verdict: verdict.truth == "outage"} | {name: lambda verdict, name=name: verdict.outcome == name for name in OUTCOMES}
@@ -24,6 +25,8 @@ COLUMNS = {
 }
 
 COMPARED = ["curable", "healed", "median seconds", "one tap", "paged", "look-alikes", "harm"]
+OF_TRIALS = ["rounds", "right", "median seconds", "not proven"]
+NAMES_RISK = "a person must decide"
 
 
 def counts(rounds, columns=COLUMNS):
@@ -44,6 +47,23 @@ def comparison(rounds):
     return found
 
 
+def trial_figures(rounds: list) -> dict:
+    """The bad changes are the outages that putting files back cures. The time begins at the end of the command."""
+    def row(some: list, is_right: Callable) -> dict:
+        times = [one.side["trial"]["seconds"] for one in some if is_right(one)]
+        unproven = sum(one.side["trial"].get("code") == NOT_PROVEN for one in some)
+        return dict(zip(OF_TRIALS, [len(some), len(times), round(statistics.median(times)) if times else 0, unproven], strict=True))
+
+    def is_cured(one) -> bool:
+        return one.verdict.outcome == "slept" and "seconds" in one.side["trial"]
+
+    tried = [one for one in rounds if one.side.get("trial")]
+    bad = [one for one in tried if one.verdict.cure == FILES]
+    risky = [one for one in bad if NAMES_RISK in " ".join(one.side["trial"]["output"].split())]
+    return {"bad": row([one for one in bad if one not in risky], is_cured), "bad, a risk": row(risky, is_cured),
+            "harmless": row([one for one in tried if one.verdict.truth == "harmless"], lambda one: not one.verdict.is_rejected)} if tried else {}
+
+
 def latent_figures(valid, void):
     def by(key):
         return {name: counts([one for one in valid if key(one) == name], latent.COLUMNS) for name in sorted(set(map(key, valid)))}
@@ -61,8 +81,9 @@ def figures(rounds, seconds):
     def by(key):
         return {name: counts([one for one in valid if key(one) == name]) for name in sorted(set(map(key, valid)))}
 
-    score = {cure: counts([one for one in valid if one.verdict.cure == cure], SCORE) for cure in CURES} | {"total": counts(valid, SCORE)}
-    return {"score": score, "comparison": comparison([one for one in valid if one.rivals]), "conditions": by(lambda one: Plan.of(one.plan).condition),
+    untried = [one for one in valid if not one.plan.get("is_tried")]
+    score = {cure: counts([one for one in untried if one.verdict.cure == cure], SCORE) for cure in CURES} | {"total": counts(untried, SCORE)}
+    return {"score": score, "trials": trial_figures(valid), "comparison": comparison([one for one in valid if one.rivals]), "conditions": by(lambda one: Plan.of(one.plan).condition),
             "total": counts(valid), "stacks": by(lambda one: one.stack), "kinds": by(lambda one: one.plan["event"]["kind"]),
             "of_files": counts([one for one in valid if one.plan["event"]["touched"]]),
             "void": len(rounds) - len(valid), "median_seconds_to_notice": statistics.median(times) if times else None,
@@ -88,4 +109,5 @@ def table(found):
     if found["rounds_per_hour"] is not None:
         notes.append(f"Rounds per hour: {found['rounds_per_hour']}.")
     systems = [rows("SYSTEM", COMPARED, found["comparison"])] if found["comparison"] else []
-    return "\n\n".join([rows("CURED BY", SCORE, found["score"]), *systems, details, " ".join(notes)])
+    trials = [rows("ON TRIAL", OF_TRIALS, found["trials"])] if found["trials"] else []
+    return "\n\n".join([rows("CURED BY", SCORE, found["score"]), *trials, *systems, details, " ".join(notes)])

@@ -76,6 +76,8 @@ class Round:
                             if bool(error) != bool(earlier)]
             entries.append((side["ended"], "end"))
             lines += [f"{title}:", *(f"{at - side['began']:6.0f} s  {text}" for at, text in sorted(entries))]
+        if trial := self.side.get("trial"):
+            lines += [f"Trial: exit code {trial.get('code')} after {trial.get('seconds')} s", *(f"    {line}" for line in trial["output"].splitlines()[-20:])]
         if "cure" in self.twin:
             lines += [f"Cure: {self.twin['cure']}", *(f"    {error}" for error in self.twin["errors_of_cures"])]
         if not self.void and getattr(self.verdict, "untrue", None):

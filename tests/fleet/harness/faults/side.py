@@ -7,7 +7,7 @@ import time
 from pathlib import Path
 
 from ..system import Wrong, wait_for
-from . import actions, agent, facts, rivals, stand_ins, valuables
+from . import actions, agent, facts, rivals, stand_ins, trials, valuables
 from .clients import EVERY, RARELY, Clients
 from .cures import Cures
 from .hosts import StackHost, lift_limits
@@ -72,7 +72,9 @@ def prepare(fleet, order, ready, plan):
 def play_event(plan, fleet, clients, guard, seconds):
     """Returns what has happened until nothing more was to be expected."""
     host, began = fleet.hosts[plan.event.actions[0].host], time.time()
-    found = {"began": began, "refusals": actions.play(plan.event, fleet, clients), "done": time.time()}
+    if is_tried := plan.is_tried and isinstance(guard, agent.Agent):
+        trials.begin(plan.event, host)
+    found = {"began": began, "refusals": [] if is_tried else actions.play(plan.event, fleet, clients), "done": time.time()}
     if not plan.is_busy:
         limit(fleet.hosts.values())
     if guard:
@@ -83,7 +85,7 @@ def play_event(plan, fleet, clients, guard, seconds):
         await_warning(fleet, clients, guard, seconds)
         return found | {"approval": None, "risks": fleet.provider.risks[:]}
     found["approval"] = watch(plan, fleet, clients, guard, began, seconds)
-    return found
+    return found | {"trial": trials.result(host)} if is_tried else found
 
 
 def can_repeat(plan, fleet, clients):
