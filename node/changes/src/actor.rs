@@ -3,8 +3,8 @@
 use node_disk::file_names::text_of;
 use node_net::accounts::User;
 use node_system::{facts::processes, managers::programs, services::members};
-use protocol_changes::{Author, Service, Services};
-use std::path::Path;
+use protocol_changes::{Author, Seat, Service, Services};
+use std::{collections::BTreeSet, path::Path};
 
 const ANCESTORS_MAX: usize = 8;
 
@@ -15,6 +15,7 @@ pub(super) struct Actor {
     /// The user of its login. The services of a user have no login of their own.
     login: Option<u32>,
     folder: String,
+    pub(super) seat: Seat,
 }
 
 pub(super) fn cgroup_of(proc: &Path, pid: i32) -> Option<String> {
@@ -34,6 +35,13 @@ fn is_below_manager(proc: &Path, pid: i32) -> bool {
     first.and_then(|pid| processes::one(proc, pid)).is_some_and(|it| programs::is_manager(&it))
 }
 
+/// A service has none, so its ancestors are not read.
+fn terminals_of(proc: &Path, pid: i32) -> BTreeSet<i32> {
+    let stat = |pid: i32| processes::stat(&proc.join(pid.to_string())).filter(|it| it.tty_nr != 0);
+    let all = std::iter::successors(stat(pid), |it| stat(it.ppid));
+    all.take(4 * ANCESTORS_MAX).map(|it| it.tty_nr).collect()
+}
+
 pub(super) fn user_of(proc: &Path, pid: i32) -> Option<u32> {
     let status = members::text(proc, pid, "status");
     status
@@ -45,14 +53,17 @@ impl Actor {
     /// `None` if the process is gone.
     pub(super) fn of(proc: &Path, pid: i32) -> Option<Self> {
         // Each microsecond counts, so all is read before any of it is parsed.
-        let [groups, login] = ["cgroup", "loginuid"].map(|file| members::text(proc, pid, file));
+        let [groups, login, session] =
+            ["cgroup", "loginuid", "sessionid"].map(|file| members::text(proc, pid, file));
         let (uid, login) = (user_of(proc, pid), login.parse().ok());
         let (cgroup, uid) = (cgroup_in(&groups)?, uid.or(login.filter(|it| *it != u32::MAX))?);
         let is_of_user = cgroup.contains("/user@") && cgroup.ends_with(".service");
         let folder = proc.join(format!("{pid}/cwd")).read_link().unwrap_or_default();
         let login =
             login.filter(|uid| *uid != u32::MAX && !is_of_user && !is_below_manager(proc, pid));
-        Some(Self { cgroup, uid, login, folder: text_of(folder) })
+        let session = session.parse().ok().filter(|_| login.is_some());
+        let seat = Seat { login: session, terminals: terminals_of(proc, pid) };
+        Some(Self { cgroup, uid, login, folder: text_of(folder), seat })
     }
 
     pub(super) fn author(&self) -> Author {
@@ -103,7 +114,8 @@ mod tests {
             ("/system.slice/puppet.service/run", None, "puppet.service"),
             ("/system.slice/docker-1a.scope", None, "docker-1a.scope"),
         ] {
-            let actor = Actor { cgroup: cgroup.to_owned(), uid: 0, login, folder: String::new() };
+            let (folder, seat) = Default::default();
+            let actor = Actor { cgroup: cgroup.to_owned(), uid: 0, login, folder, seat };
             assert_eq!(actor.author().to_string(), expected);
         }
     }

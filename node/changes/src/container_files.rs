@@ -4,28 +4,30 @@
 //! show the secrets and variables to each user of Docker, and would keep the layers below it from a prune.
 
 use crate::{
+    engine::{Files, ask},
     file_kinds::is_volatile,
-    replacement::{ACT_SECONDS, docker, wait_for},
+    store::remove_old,
 };
 use node_disk::durable_file::create_private_dir;
 use node_system::{
-    access::Writer,
     facts::filesystems,
-    managers::engines::{answers::Details, injected},
+    managers::engines::{
+        answers::Details,
+        docker::{self, Difference, DifferenceKind},
+        injected,
+    },
 };
 use protocol_changes::{Operation, Plan};
 use std::{
     collections::BTreeSet,
     fs,
-    io::{self, BufReader, BufWriter, Read, Write},
+    io::{self, BufWriter, Read, Write},
     path::Path,
-    time::Duration,
 };
 
 const KEPT_BYTES_MAX: u64 = 256 << 20;
 /// They take at most one part in so many of the free space.
 const FREE_PARTS: u64 = 10;
-const KEPT_FOR: Duration = Duration::from_secs(30 * 86_400);
 
 /// Each look mounts the container, and a program can have thousands of temporary files.
 const LOOKS_MAX: usize = 100;
@@ -37,30 +39,31 @@ fn is_cache_or_log(path: &Path) -> bool {
 
 /// All that it has created or changed, also the injected files. This call blocks.
 pub(super) fn written_by(details: &Details) -> io::Result<Plan> {
-    Ok(written_in(&docker(&["diff", &details.id])?, &Vec::from_iter(details.mount_points())))
+    Ok(written_in(&ask(docker::differences(&details.id))?, &Vec::from_iter(details.mount_points())))
 }
 
-fn written_in(diff: &str, mounts: &[&str]) -> Plan {
-    let (mut plan, lines) = (Plan::default(), || diff.lines().filter_map(|it| it.split_once(' ')));
+fn written_in(all: &[Difference], mounts: &[&str]) -> Plan {
+    let mut plan = Plan::default();
     // A folder is listed for each change below it.
-    let above = lines().flat_map(|(_, path)| Path::new(path).ancestors().skip(1));
+    let above = all.iter().flat_map(|it| Path::new(&it.path).ancestors().skip(1));
     let above =
         BTreeSet::from_iter(above.chain(mounts.iter().flat_map(|it| Path::new(it).ancestors())));
-    for (kind, name) in lines().filter(|(kind, it)| *kind != "D" && !above.contains(Path::new(it)))
+    for Difference { path: name, kind } in
+        all.iter().filter(|it| !above.contains(Path::new(&it.path)))
     {
         let is_temporary = is_volatile(Path::new(name)) || is_cache_or_log(Path::new(name));
-        plan.add(
-            if kind == "A" { Operation::Remove } else { Operation::Change },
-            name,
-            !is_temporary,
-        );
+        match kind {
+            DifferenceKind::Added => plan.add(Operation::Remove, name, !is_temporary),
+            DifferenceKind::Changed => plan.add(Operation::Change, name, !is_temporary),
+            DifferenceKind::Removed => {}
+        }
     }
     plan
 }
 
 /// This call blocks.
 pub(super) fn injected_into(details: &Details, written: &Plan) -> io::Result<BTreeSet<String>> {
-    injected_among(written, |path| wait_for(injected::is_injected(details, path)))
+    injected_among(written, |path| ask(injected::is_injected(details, path)))
 }
 
 fn injected_among(
@@ -90,7 +93,7 @@ pub(super) fn losses(
     let (mut lost, mut looks_left) = (Plan::default(), LOOKS_MAX.saturating_sub(injected.len()));
     for one in written.effects.into_iter().filter(|it| !injected.contains(&it.path)) {
         let is_data = one.is_data
-            && (looks_left == 0 || !wait_for(injected::is_of_entry_point(details, &one.path))?);
+            && (looks_left == 0 || !ask(injected::is_of_entry_point(details, &one.path))?);
         // One file with data declines the undo.
         looks_left = if is_data { 0 } else { looks_left.saturating_sub(one.is_data.into()) };
         lost.add(one.operation, &one.path, is_data);
@@ -100,11 +103,10 @@ pub(super) fn losses(
 
 /// Fails if the files of this container are too large for the `folder`. This call blocks.
 pub(super) fn check_room(details: &Details, folder: &Path) -> io::Result<()> {
-    let size =
-        docker(&["container", "inspect", "--size", "--format={{json .SizeRw}}", &details.id])?;
+    let bytes = ask(docker::written_bytes(&details.id))?;
     let space = filesystems::space(folder.parent().unwrap_or(folder));
     let room = space.map_err(|it| io::Error::other(it.to_string()))?.available_bytes / FREE_PARTS;
-    if size.trim().parse().is_ok_and(|bytes: u64| bytes > room.min(KEPT_BYTES_MAX)) {
+    if bytes > room.min(KEPT_BYTES_MAX) {
         return Err(io::Error::other("its temporary files are too large to keep"));
     }
     Ok(())
@@ -113,17 +115,10 @@ pub(super) fn check_room(details: &Details, folder: &Path) -> io::Result<()> {
 /// Writes the files of the plan to an archive in the `folder`, and deletes old archives. This call blocks.
 pub(super) fn keep(details: &Details, plan: &Plan, folder: &Path) -> io::Result<()> {
     create_private_dir(folder)?;
-    for entry in fs::read_dir(folder)? {
-        let entry = entry?;
-        if entry.metadata()?.modified()?.elapsed().is_ok_and(|age| age > KEPT_FOR) {
-            fs::remove_file(entry.path())?;
-        }
-    }
+    remove_old(folder)?;
     let paths = BTreeSet::from_iter(plan.effects.iter().map(|it| Path::new(&it.path)));
     let file = tempfile::NamedTempFile::new_in(folder)?;
-    Writer::Agent.pipe(ACT_SECONDS, &["docker", "export", &details.id], |output| {
-        copy_entries(BufReader::new(output), BufWriter::new(file.as_file()), &paths)
-    })?;
+    copy_entries(Files::of(&details.id)?, BufWriter::new(file.as_file()), &paths)?;
     file.as_file().sync_all()?;
     file.persist(folder.join(format!("{}-{:.12}.tar", details.name(), details.id)))?;
     fs::File::open(folder)?.sync_all()
@@ -142,19 +137,25 @@ fn copy_entries(from: impl Read, to: impl Write, paths: &BTreeSet<&Path>) -> io:
             None => builder.append_data(&mut header, path, &mut entry)?,
         }
     }
-    builder.into_inner()?.flush()?;
-    // The command fails unless it can write its padding.
-    io::copy(&mut archive.into_inner(), &mut io::sink()).map(drop)
+    builder.into_inner()?.flush()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    /// Each line is as `docker diff` prints it.
+    fn differences(text: &str) -> Vec<Difference> {
+        let all = text.lines().filter_map(|it| it.split_once(' '));
+        let all =
+            all.map(|(kind, path)| serde_json::json!({ "Path": path, "Kind": "CAD".find(kind) }));
+        serde_json::from_value(all.collect()).unwrap()
+    }
+
     #[test]
     fn changed_file_is_data_but_a_mount_and_a_temporary_file_are_not() {
         let diff = "C /app\nC /app/orders.db\nA /app/cached-orders\nA /data\nA /database\nC /run\nA /run/a.pid\nD /old";
-        let effects = written_in(diff, &["/database/files"]).effects;
+        let effects = written_in(&differences(diff), &["/database/files"]).effects;
         assert_eq!(
             Vec::from_iter(effects.iter().map(|it| (it.path.as_str(), it.is_data))),
             [
@@ -171,7 +172,11 @@ mod tests {
         let sessions = String::from_iter((0..500).map(|it| format!("A /tmp/a{it}\n")));
         let diff = sessions
             + "A /run/secrets\nA /run/secrets/db\nA /run/a.pid\nA /var/run/a.key\nC /etc/a.key";
-        let found = injected_among(&written_in(&diff, &[]), |path| Ok(path.ends_with(".key")));
+        let found =
+            injected_among(
+                &written_in(&differences(&diff), &[]),
+                |path| Ok(path.ends_with(".key")),
+            );
         assert_eq!(
             Vec::from_iter(found.unwrap()),
             ["/etc/a.key", "/run/secrets/db", "/var/run/a.key"]

@@ -1,8 +1,12 @@
 //! The one gate for all undos. It is passed before the question, after the approval, and before a tool runs.
 
-use crate::{checkout, exact_files, images, owners, packages, release_link, renames, store::Store};
+use crate::{
+    checkout, databases, exact_files, images, lookup::Lookup, owners, packages, release_link,
+    renames, store::Store,
+};
 use node_system::facts::service_memory::wall_clock;
 use protocol_changes::{Kind, Obstacle, Plan, Undo, other_path};
+use std::collections::BTreeSet;
 
 /// Computes all that would change or vanish, and fails if anything would be lost. This call blocks.
 pub(super) fn plan(store: &Store, undo: &Undo) -> Result<Plan, Obstacle> {
@@ -28,6 +32,7 @@ pub(super) fn plan(store: &Store, undo: &Undo) -> Result<Plan, Obstacle> {
 /// The same for a whole undo. This call blocks.
 pub(super) fn plan_all(store: &Store, all: &[Undo]) -> Result<Plan, Obstacle> {
     store.outdated_for(all)?;
+    databases::check_room(store, &databases_of(store, all))?;
     all.iter().try_for_each(|undo| owners::refuse_guess(store, undo, all))?;
     let (packages, others): (Vec<Undo>, Vec<Undo>) =
         all.iter().cloned().partition(|it| it.kind() == Some(Kind::Package));
@@ -38,6 +43,12 @@ pub(super) fn plan_all(store: &Store, all: &[Undo]) -> Result<Plan, Obstacle> {
     }
     whole.passwords.extend(all.iter().flat_map(|it| store.found_passwords(it)));
     Ok(whole)
+}
+
+/// This call blocks.
+pub(super) fn databases_of(store: &Store, all: &[Undo]) -> BTreeSet<String> {
+    let services = store.services();
+    protocol_changes::databases_of(all, &services, &Lookup(store, &services))
 }
 
 /// They need each other, so they only go back together. This call blocks.

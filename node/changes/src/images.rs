@@ -2,24 +2,29 @@
 //! images stay.
 
 use crate::{
-    archives, container_files,
+    archives::{self, Archive},
+    container_files,
+    engine::{act, ask, inspect, order},
     file_kinds::has_other_secret,
-    replacement::{self, Replacement, docker, inspect, wait_for},
+    replacement::{self, Replacement},
     store::Store,
 };
 use node_system::managers::engines::{
-    Container, answers::Details, definition::Definition, service::has_manager,
+    Container,
+    answers::Details,
+    definition::Definition,
+    docker::{self, Image, Order},
+    service::has_manager,
 };
 use protocol_changes::{ContainerVersion, Obstacle, Operation, Plan, State, Undo};
-use serde_json::Value;
 use std::{collections::BTreeSet, io, path::Path};
 
 fn version(state: Option<&State>) -> io::Result<ContainerVersion<'_>> {
     Ok(state.and_then(ContainerVersion::of).ok_or(io::ErrorKind::InvalidData)?)
 }
 
-fn id_of(image: &str) -> io::Result<String> {
-    Ok(docker(&["image", "inspect", "--format={{.Id}}", "--", image])?.trim().to_owned())
+fn image(name: &str) -> io::Result<Image> {
+    ask(docker::image(name))?.ok_or_else(|| io::Error::other(Obstacle::RemovedImage))
 }
 
 /// The name of its image, or the ID if that name now stands for another one. Fails if it is not at hand.
@@ -29,18 +34,8 @@ fn reference(state: Option<&State>) -> io::Result<String> {
 }
 
 fn name_or_id(name: &str, id: &str) -> io::Result<String> {
-    let whole = id_of(id).map_err(|_missing| io::Error::other(Obstacle::RemovedImage))?;
-    Ok(if id_of(name).is_ok_and(|it| it == whole) { name.to_owned() } else { whole })
-}
-
-fn settings_of(image: &str) -> io::Result<Value> {
-    Ok(serde_json::from_str(&docker(&[
-        "image",
-        "inspect",
-        "--format={{json .Config}}",
-        "--",
-        image,
-    ])?)?)
+    let whole = image(id)?.id;
+    Ok(if image(name).is_ok_and(|it| it.id == whole) { name.to_owned() } else { whole })
 }
 
 fn recorded(store: &Store, version: ContainerVersion<'_>) -> Option<Definition> {
@@ -49,23 +44,22 @@ fn recorded(store: &Store, version: ContainerVersion<'_>) -> Option<Definition> 
 
 /// The present definition, and the one that the undo brings back. Release 0.4.0 has recorded only the image.
 fn definitions(store: &Store, undo: &Undo) -> io::Result<[Definition; 2]> {
-    let (present, good) = (wait_for(Definition::read(&undo.path))?, version(undo.good.as_ref())?);
+    let (present, good) = (ask(Definition::read(&undo.path))?, version(undo.good.as_ref())?);
     let earlier = match good.definition {
         Some(_) => recorded(store, good)
             .ok_or_else(|| io::Error::other("its earlier definition is lost"))?,
         None => {
-            let image = [good.image.to_owned(), id_of(&reference(undo.good.as_ref())?)?];
-            present.clone().with_image(image, &settings_of(&present.image_id)?)
+            let earlier = [good.image.to_owned(), image(&reference(undo.good.as_ref())?)?.id];
+            present.clone().with_image(earlier, &image(&present.image_id)?.config)
         }
     };
-    let earlier = earlier.in_place_of(&present, |id| replacement::field(id, "Id").is_some());
+    let earlier = earlier.in_place_of(&present, |id| inspect(id).is_ok());
     Ok([present, earlier])
 }
 
 /// Whether the container has the definition that the undo replaces. This call blocks.
 pub(super) fn is_unchanged(store: &Store, undo: &Undo) -> bool {
-    let found =
-        wait_for(Definition::read(&undo.path)).ok().zip(version(undo.replaced.as_ref()).ok());
+    let found = ask(Definition::read(&undo.path)).ok().zip(version(undo.replaced.as_ref()).ok());
     found.is_some_and(|(present, replaced)| {
         replaced.is_described_by(&present.text())
             || recorded(store, replaced).is_some_and(|it| it.is_like(&present))
@@ -96,9 +90,7 @@ fn add_mounts(plan: &mut Plan, [present, earlier]: &[Definition; 2]) -> io::Resu
 }
 
 fn other_containers(details: &Details) -> io::Result<Vec<Details>> {
-    let ids = docker(&["ps", "--all", "--quiet"])?;
-    let words = Vec::from_iter(["container", "inspect"].into_iter().chain(ids.lines()));
-    let mut all: Vec<Details> = serde_json::from_str(&docker(&words)?)?;
+    let mut all = ask(docker::containers())?;
     all.retain(|it| it.id != details.id);
     Ok(all)
 }
@@ -108,13 +100,11 @@ fn is_at_rest(details: &Details) -> io::Result<bool> {
     if details.state.status != "exited" || details.has_failed_start() {
         return Ok(details.is_left_stopped());
     }
-    let container = wait_for(Container::find(details.name(), None))?;
+    let container = ask(Container::find(details.name(), None))?;
     // The engine would have started it again after any other end.
     Ok(details.is_always_restarted()
-        || wait_for(container.events(details.state.times()[0]))?
-            .iter()
-            .any(|it| it.action == "stop")
-        || (details.state.exit_code == 0 && wait_for(container.is_awaited())?))
+        || ask(container.events(details.state.times()[0]))?.iter().any(|it| it.action == "stop")
+        || (details.state.exit_code == 0 && ask(container.is_awaited())?))
 }
 
 /// The replacement of one container, and its plan.
@@ -157,7 +147,7 @@ fn prepare_all(store: &Store, undo: &Undo) -> io::Result<(Replacement, Vec<Repla
             if others.iter().any(|it| it.is_guest_of(guest)) {
                 return Err(io::Error::other("others use its own"));
             }
-            let present = wait_for(Definition::read(&guest.id))?;
+            let present = ask(Definition::read(&guest.id))?;
             let image = name_or_id(&present.image, &present.image_id)?;
             // One that has ended may be a job, and has no change that an undo would cure.
             let has_ended = guest.state.status == "exited" && !guest.has_failed_start();
@@ -189,7 +179,9 @@ pub(super) fn plan(store: &Store, undo: &Undo) -> io::Result<Plan> {
     if plan.effects.iter().any(|it| it.is_data) {
         return Ok(plan);
     }
-    let both = [settings_of(&reference(undo.good.as_ref())?)?, settings_of(&details.image)?];
+    // With containerd, a build can delete the image of a container that still runs.
+    let present = ask(docker::image(&details.image))?.map(|it| it.config).unwrap_or_default();
+    let both = [image(&reference(undo.good.as_ref())?)?.config, present];
     let [earlier, present] = both.each_ref().map(|it| {
         Vec::from_iter(it["Env"].as_array().into_iter().flatten().filter_map(|it| it.as_str()))
             .join("\n")
@@ -218,15 +210,14 @@ pub(super) fn compare_passwords(undo: &Undo) -> io::Result<BTreeSet<String>> {
     })
 }
 
-/// `read` gets the command that prints the files. Docker needs a container for that, which is never started.
+/// Docker only shows the files of a container. This one is never started.
 fn with_files_of<T>(
     image: Option<&State>,
-    read: impl FnOnce(&[&str]) -> io::Result<T>,
+    read: impl FnOnce(Archive<'_>) -> io::Result<T>,
 ) -> io::Result<T> {
-    let id =
-        docker(&["create", "--rm", "--pull=never", "--network=none", &reference(image)?, "none"])?;
-    let result = read(&["docker", "export", id.trim()]);
-    docker(&["rm", "--volumes", id.trim()]).and(result)
+    let id = act(docker::create_for_export(&reference(image)?))?;
+    let result = read(Archive::OfContainer(&id));
+    order(&id, Order::RemoveWithVolumes).and(result)
 }
 
 /// This call blocks.
@@ -250,7 +241,7 @@ pub(super) fn replace(store: &Store, undo: &Undo) -> io::Result<()> {
         Ok(())
     };
     replacement::replace(store, (&owner, &guests), keep)?;
-    plan.starts.iter().try_for_each(|name| replacement::act(&["start", name]))
+    plan.starts.iter().try_for_each(|name| order(name, Order::Start))
 }
 
 #[cfg(test)]

@@ -16,7 +16,8 @@
 //!   `owner_search` remembers the owners that a `chown -R` would hide, and `renames` gives a file its name back.
 //! - `coverage` says in advance what could go back.
 //!   `release_link`, `checkout`, `packages` and `images` take a release back, and `archives` compares the last two.
-//!   `replacement` swaps a container, `container_files` sorts what that has written, and `package_keeper` keeps the `package_files` for dpkg.
+//!   `replacement` swaps a container through its `engine`, and `container_files` sorts what that has written.
+//!   `package_keeper` keeps the `package_files` for dpkg, and `databases` copies files of SQLite.
 //! - `updates` asks apt and dnf what they would install, and keeps held versions from unattended-upgrades.
 //!   `loaded_code` says whether the services run the new versions.
 //! - `unloaded` finds what the next start of a service would load for the first time, also among its `deep_files`.
@@ -35,8 +36,10 @@ pub mod contract;
 #[cfg(test)]
 mod corpus;
 pub mod coverage;
+mod databases;
 mod deep_files;
 pub mod description;
+mod engine;
 mod exact_files;
 mod exhaustion;
 mod fanotify;
@@ -154,9 +157,6 @@ impl Changes {
     pub fn open(data: &Path, facts: &Facts, mut private: Vec<PathBuf>) -> Self {
         let store = Store::with(data, Arc::clone(facts.services()));
         private.push(data.to_owned());
-        if let Err(error) = restore::finish(&store) {
-            tracing::error!(%error, "an interrupted undo could not be completed; `changes/undone` has both versions");
-        }
         let recorder = Recorder::open(&store, "/etc");
         Self {
             recorder: Arc::new(recorder.into()),
@@ -168,6 +168,15 @@ impl Changes {
             timeline: Mutex::default(),
             coverage: Mutex::default(),
             known_passwords: KnownPasswords::default(),
+        }
+    }
+
+    /// Completes what an earlier agent was writing or swapping. Call it before the first scan.
+    pub async fn finish_undo(&self) {
+        let store = self.store.clone();
+        let finished = run_blocking(move || restore::finish(&store)).await;
+        if let Err(error) = finished.map_err(std::io::Error::other).flatten() {
+            tracing::error!(%error, "an interrupted undo could not be completed; `changes/undone` has both versions");
         }
     }
 
@@ -494,6 +503,19 @@ impl Changes {
         let (store, all) = (self.store.clone(), all.to_vec());
         let kept = run_blocking(move || store.keep_versions(&name, &all)).await;
         kept.map_err(std::io::Error::other).flatten().map_err(HostError::from)
+    }
+
+    /// Copies the files of SQLite that this undo gives to an earlier program. `folder` has its versions.
+    pub async fn keep_databases(
+        &self,
+        all: &[Undo],
+        folder: PathBuf,
+    ) -> HostResult<Option<PathBuf>> {
+        let (store, all) = (self.store.clone(), all.to_vec());
+        let kept = run_blocking(move || {
+            databases::keep(&store, &contract::databases_of(&store, &all), &folder)
+        });
+        kept.await?.map_err(HostError::from)
     }
 
     /// Returns the paths that it has replaced, and the error that has stopped it.

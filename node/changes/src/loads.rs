@@ -143,7 +143,7 @@ async fn update_container(
     let due =
         due(services, &name, run, ran_for).filter(|_| container.details.state.status == "running");
     let Some(mut service) = due else { return Ok(None) };
-    service.keeps_data |= facts.services().get(&container.id()).is_database;
+    service.record_database(facts.services().get(&container.id()).is_database);
     let (private, proc) = (private.to_vec(), facts.places().proc.clone());
     let (containers, own) = (Arc::clone(containers), name.clone());
     let found = run_blocking(move || {
@@ -186,7 +186,7 @@ async fn update_program(
     let found = ProgramService::find(facts, &name, false).await.ok();
     let Some(found) = found.filter(|it| it.program.runs()) else { return Ok(None) };
     service.manager.clone_from(&found.manager.unit);
-    service.keeps_data |= history.is_database;
+    service.record_database(history.is_database);
     let (members, manager) = (found.members(), found.manager.pid);
     let (proc, private) = (facts.places().proc.clone(), private.to_vec());
     let found = run_blocking(move || {
@@ -219,7 +219,7 @@ async fn update_unit(
         return Ok(None);
     }
     let manager = programs::manager_in(facts, name).await?;
-    service.keeps_data |= facts.services().get(&state.id()).is_database;
+    service.record_database(facts.services().get(&state.id()).is_database);
     let found = run_blocking(move || {
         service_files::of_unit(&mut service, &state, manager, &proc, &private);
         (given::of_unit(&state, &service, &proc, &private), service)

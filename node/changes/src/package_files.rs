@@ -192,7 +192,7 @@ fn wanted_for(services: &Services) -> io::Result<BTreeMap<String, String>> {
     for one in &all {
         let files = packages::files_of(&one.name);
         for service in services.values().filter(|it| packages::has_part_of(&files, it)) {
-            if service.keeps_data { &mut of_data } else { &mut own }.push(one);
+            if service.refuses_older_program() { &mut of_data } else { &mut own }.push(one);
         }
     }
     let is_with = |list: &[&Installed], it: &Installed| list.iter().any(|one| one.belongs_with(it));

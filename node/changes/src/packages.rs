@@ -1,6 +1,10 @@
 //! Finds the package of a service, and installs its earlier version.
 
-use crate::{archives, host_texts, package_files, store::Store};
+use crate::{
+    archives::{self, Archive},
+    host_texts, package_files,
+    store::Store,
+};
 use node_disk::file_names::{matching, read_with_names};
 use node_system::{
     access::{Writer, has_acl},
@@ -150,7 +154,7 @@ pub(super) fn compare_passwords(store: &Store, undo: &Undo) -> io::Result<BTreeS
     let [earlier, present] = both_files(store, undo)?;
     let [earlier, present] =
         [&earlier, &present].map(|file| ["dpkg-deb", "--fsys-tarfile", file.as_str()]);
-    archives::compare([&earlier, &present], |_| true)
+    archives::compare([&earlier[..], &present].map(Archive::OfCommand), |_| true)
 }
 
 fn earlier_file(store: &Store, undo: &Undo) -> io::Result<String> {

@@ -4,6 +4,7 @@ use crate::{
     file_kinds::is_key_file,
     host_texts::Texts,
     logs::LogSizes,
+    lookup::Lookup,
     owner_search::OwnerSearch,
     scan::{Copies, Forms, Walk},
     store::{HISTORY, Store, hash_of},
@@ -89,6 +90,7 @@ impl Recorder {
         for (name, new) in &mut services {
             let old = self.services.remove(name).unwrap_or_default();
             new.tries.clone_from(&old.tries);
+            new.latest_edit = old.latest_edit;
             if old.run == new.run {
                 (new.written, new.logs, new.read) = (old.written, old.logs, old.read);
                 new.roots.extend(old.roots);
@@ -243,6 +245,7 @@ impl Recorder {
             (self.touches.all.clone(), false, now);
         let error = self.record(store, &mut history, &walk, now);
         history.add_late_authors();
+        self.find_edits(store, &history);
         (history.scanned_at, history.roots) = (now, roots);
         history.lacks_fanotify = watcher.is_none();
         (history.incomplete, history.left_out) = (walk.incomplete, walk.left_out);
@@ -302,6 +305,12 @@ impl Recorder {
         store.memory().save_blocking()?;
         store.save(HISTORY, history)?;
         store.tidy(history)
+    }
+
+    fn find_edits(&mut self, store: &Store, history: &History) {
+        let host = Lookup(store, &self.services);
+        let edits = Vec::from_iter(self.services.values().map(|it| history.latest_edit(it, &host)));
+        self.services.values_mut().zip(edits).for_each(|(it, edit)| it.latest_edit = edit);
     }
 
     fn find_pending(&mut self, history: &History) {

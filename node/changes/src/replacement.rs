@@ -4,16 +4,18 @@
 //! The old one is only removed when the new one is complete. A note in the store lets the next agent finish the swap, or
 //! bring the old one back.
 
-use crate::store::{REPLACING, Store};
-use node_system::{
-    access::Writer,
-    managers::engines::{ContainerError, answers::Details, definition::Definition, injected},
+use crate::{
+    engine::{act, ask, inspect, order},
+    store::{REPLACING, Store},
+};
+use node_system::managers::engines::{
+    answers::Details,
+    definition::Definition,
+    docker::{self, Order},
+    injected,
 };
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeSet, io, time::Duration};
-
-const ASK_SECONDS: u32 = 20;
-pub(super) const ACT_SECONDS: u32 = 300;
+use std::{collections::BTreeSet, io};
 
 #[derive(Debug, Serialize, Deserialize)]
 struct Swap {
@@ -39,32 +41,6 @@ pub(super) struct Replacement {
     pub(super) stays_stopped: bool,
 }
 
-/// This call blocks.
-pub(super) fn docker(words: &[&str]) -> io::Result<String> {
-    Writer::Agent.output(ASK_SECONDS, &[&["docker"], words].concat())
-}
-
-pub(super) fn act(words: &[&str]) -> io::Result<()> {
-    Writer::Agent.output(ACT_SECONDS, &[&["docker"], words].concat()).map(drop)
-}
-
-/// This call blocks.
-pub(super) fn inspect(container: &str) -> io::Result<Details> {
-    let [details]: [Details; 1] =
-        serde_json::from_str(&docker(&["container", "inspect", container])?)?;
-    Ok(details)
-}
-
-/// Only for a thread of `run_blocking`.
-pub(super) fn wait_for<T>(
-    request: impl Future<Output = Result<T, ContainerError>>,
-) -> io::Result<T> {
-    let runtime = tokio::runtime::Handle::try_current().map_err(io::Error::other)?;
-    let limited =
-        async { tokio::time::timeout(Duration::from_secs(ACT_SECONDS.into()), request).await };
-    runtime.block_on(limited)?.map_err(io::Error::other)
-}
-
 /// `keep` runs when the old ones have stopped, and can still refuse. This call blocks.
 pub(super) fn replace(
     store: &Store,
@@ -73,7 +49,7 @@ pub(super) fn replace(
 ) -> io::Result<()> {
     let mut swap = Swap { guests: guests.iter().map(Swap::of).collect(), ..Swap::of(owner) };
     store.save(REPLACING, &Some(&swap))?;
-    let stopped = guests.iter().chain([owner]).try_for_each(|it| act(&["stop", &it.old.id]));
+    let stopped = guests.iter().chain([owner]).try_for_each(|it| order(&it.old.id, Order::Stop));
     let created = stopped.and_then(|()| keep()).and_then(|()| {
         let id = owner.create(&owner.definition)?;
         for guest in guests {
@@ -91,10 +67,10 @@ impl Replacement {
     /// Returns the ID of the new one.
     fn create(&self, definition: &Definition) -> io::Result<String> {
         let (name, old) = (self.old.name(), self.old.id.as_str());
-        docker(&["rename", old, &format!("{name}-undone-{old:.12}")])?;
-        wait_for(definition.create(name, &self.image, self.stays_stopped))?;
+        order(old, Order::Rename(&format!("{name}-undone-{old:.12}")))?;
+        act(definition.create(name, &self.image, self.stays_stopped))?;
         let new = inspect(name)?.id;
-        self.injected.iter().try_for_each(|path| wait_for(injected::copy(path, [old, &new])))?;
+        self.injected.iter().try_for_each(|path| act(injected::copy(path, [old, &new])))?;
         Ok(new)
     }
 }
@@ -102,16 +78,11 @@ impl Replacement {
 /// Ends the swap in the store, if there is one. This call blocks.
 pub(super) fn finish(store: &Store) -> io::Result<()> {
     let Some(swap) = store.load::<Option<Swap>>(REPLACING) else { return Ok(()) };
+    act(docker::wake())?;
     let end = if swap.is_created { Swap::start_new } else { Swap::bring_back };
     // A failure of one must not leave the others halfway.
     let ended = swap.guests.iter().map(end).fold(end(&swap), Result::and);
     ended.and(store.remove(REPLACING))
-}
-
-/// `None` if there is no such container.
-pub(super) fn field(container: &str, name: &str) -> Option<String> {
-    let found = docker(&["container", "inspect", &format!("--format={{{{.{name}}}}}"), container]);
-    Some(found.ok()?.trim().to_owned())
 }
 
 impl Swap {
@@ -127,13 +98,14 @@ impl Swap {
     }
 
     fn start_new(&self) -> io::Result<()> {
-        let removed = field(&self.old_id, "Id").map_or(Ok(()), |id| act(&["rm", &id]));
+        let removed = ask(docker::container(&self.old_id))
+            .and_then(|old| old.map_or(Ok(()), |it| order(&it.id, Order::Remove)));
         if self.stays_stopped {
             return removed;
         }
         // A guest can't start while its owner is down. The undo of that owner starts it.
         let is_down = |owner: &str| inspect(owner).is_ok_and(|it| !it.runs());
-        match act(&["start", &self.name]) {
+        match order(&self.name, Order::Start) {
             Err(_) if inspect(&self.name)?.owners().any(is_down) => removed,
             started => started.and(removed),
         }
@@ -141,18 +113,16 @@ impl Swap {
 
     /// Its stop may still be under way.
     fn bring_back(&self) -> io::Result<()> {
-        act(&["stop", &self.old_id])?;
-        let holder = field(&self.name, "Id");
-        if holder.as_ref() != Some(&self.old_id) {
+        order(&self.old_id, Order::Stop)?;
+        let holder = ask(docker::container(&self.name))?;
+        if holder.as_ref().is_none_or(|it| it.id != self.old_id) {
             // One that has run is not ours: a person has deployed meanwhile.
-            if let Some(new) =
-                holder.filter(|it| field(it, "State.Status").as_deref() == Some("created"))
-            {
-                act(&["rm", &new])?;
+            if let Some(new) = holder.filter(|it| it.state.status == "created") {
+                order(&new.id, Order::Remove)?;
             }
-            docker(&["rename", &self.old_id, &self.name])?;
+            order(&self.old_id, Order::Rename(&self.name))?;
         }
-        if self.old_has_run { act(&["start", &self.old_id]) } else { Ok(()) }
+        if self.old_has_run { order(&self.old_id, Order::Start) } else { Ok(()) }
     }
 }
 

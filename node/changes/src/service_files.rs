@@ -3,6 +3,7 @@
 use crate::{
     actor::{cgroup_of, user_of},
     compose_files,
+    databases::database_of,
     file_kinds::{is_error_log, is_packaged, is_volatile},
     roots::{ROOTS_MAX, Roots},
     touches::LOGS_MAX,
@@ -44,12 +45,30 @@ fn script_in<'a>(words: &[&'a str]) -> Option<&'a str> {
 }
 
 /// Learns what its processes could write, what they have open for that, and their connections.
-fn record_processes(service: &mut Service, proc: &Path, pids: &[i32]) {
+///
+/// `on_host` says where the host has one of their paths.
+fn record_processes(
+    service: &mut Service,
+    proc: &Path,
+    pids: &[i32],
+    on_host: impl Fn(&str) -> Option<String>,
+) {
     service.users = pids.iter().filter_map(|pid| user_of(proc, *pid)).collect();
     let open = pids.iter().flat_map(|pid| members::written_files(proc, *pid)).map(text_of);
     let open = BTreeSet::from_iter(open.filter(|it| it.starts_with('/') && !it.ends_with(')')));
     let is_data = |path: &String| !is_log_path(path) && !is_volatile(Path::new(path));
-    service.keeps_data |= open.iter().any(is_data);
+    service.sqlite_files.retain(|it| database_of(it).is_some());
+    for path in open.iter().filter(|it| is_data(it)).map(|it| on_host(it)) {
+        service.keeps_data = true;
+        // A lock has no content.
+        let is_empty = |path: String| path_of(&path).metadata().is_ok_and(|it| it.len() == 0);
+        match path.as_deref().and_then(database_of) {
+            Some(file) if service.sqlite_files.len() < ROOTS_MAX => {
+                service.sqlite_files.insert(file.to_owned());
+            }
+            Some(_) | None => service.has_other_data |= !path.is_some_and(is_empty),
+        }
+    }
     service.written =
         open.into_iter().filter(|it| !service.only_accesses(it)).take(ROOTS_MAX).collect();
     let connections = sockets::Connections::of(proc, pids);
@@ -103,7 +122,7 @@ fn finish(mut roots: Roots, service: &mut Service, proc: &Path, pids: &[i32], pr
         sockets.tcp.keys().map(std::net::SocketAddr::port).collect(),
         sockets.unix,
     );
-    record_processes(service, proc, pids);
+    record_processes(service, proc, pids, |it| Some(it.to_owned()));
 }
 
 /// Like [`of_unit`], for a program of supervisord, pm2 or a user.
@@ -246,7 +265,7 @@ pub(super) fn of_container(
     service.recreation = details.recreation();
     (service.project, service.sources) =
         (details.project().map(str::to_owned), compose_files::of(details));
-    record_processes(service, proc, &pids);
+    record_processes(service, proc, &pids, |it| details.path_on_host(it));
     // It has such sockets if it shares the network of the host.
     let own = UnitSockets::of(proc, &pids, false).tcp.into_keys().map(|address| address.port());
     service.record_listeners(own.chain(details.published_ports()).collect(), BTreeSet::new());

@@ -88,6 +88,17 @@ fn create(folder: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(folder)
 }
 
+/// Deletes what undos have kept in this folder for long enough.
+pub(super) fn remove_old(folder: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(folder)? {
+        let (path, file) = entry.and_then(|it| Ok((it.path(), it.metadata()?)))?;
+        if file.modified()?.elapsed().is_ok_and(|age| age > UNDONE_KEPT_FOR) {
+            if file.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) }?;
+        }
+    }
+    Ok(())
+}
+
 fn bytes_below(path: &Path) -> u64 {
     let Ok(file) = path.symlink_metadata() else { return 0 };
     let entries = fs::read_dir(path).into_iter().flatten().flatten();
@@ -141,6 +152,11 @@ impl Store {
     /// For the temporary files of replaced containers. It has a separate size limit too.
     pub(super) fn folder_of_containers(&self) -> PathBuf {
         self.0.with_file_name("containers")
+    }
+
+    /// For the copies of SQLite files. It has a separate size limit too.
+    pub(super) fn folder_of_databases(&self) -> PathBuf {
+        self.0.with_file_name("databases")
     }
 
     pub(super) fn read<T: DeserializeOwned>(&self, name: &str) -> anyhow::Result<Option<T>> {

@@ -113,6 +113,10 @@ impl Touches {
             author: actor
                 .map(Actor::author)
                 .or_else(|| earlier.clone().filter(|_| is_same)?.author),
+            seat: actor
+                .map(|it| it.seat.clone())
+                .or_else(|| Some(earlier.clone().filter(|_| is_same)?.seat))
+                .unwrap_or_default(),
             state: file.map(|file| scan::read(&path_of(path), &file, false).0),
             read_by: BTreeMap::new(),
             repeats: earlier.map_or(0, |it| it.repeats.saturating_add((!is_same).into())),

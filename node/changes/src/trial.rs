@@ -15,7 +15,7 @@ use protocol_watch::Times;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, io, path::Path, sync::Arc};
 
-pub use protocol_changes::{Caller, TrialCommand, TrialReach, TrialUndo};
+pub use protocol_changes::{Caller, TrialCommand, TrialEnd, TrialEvidence, TrialReach, TrialUndo};
 
 const FILE: &str = "trial.json";
 
@@ -56,16 +56,6 @@ pub struct TrialWayBack {
     pub stays: Vec<String>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum TrialEnd {
-    Works,
-    NotProven,
-    TakenBack,
-    /// It has broken something, which still fails.
-    StillFails,
-}
-
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrialResult {
     /// `None` while it goes on.
@@ -90,6 +80,7 @@ pub fn caller_of(process: ProcessId) -> Caller {
     let actor = Actor::of(Path::new("/proc"), process.pid);
     Caller {
         has_login: actor.as_ref().is_some_and(Actor::has_login),
+        seat: actor.as_ref().map(|it| it.seat.clone()).unwrap_or_default(),
         author: actor.map(|it| it.author()),
     }
 }

@@ -41,7 +41,7 @@ impl Record<'_> {
             return Err(Refusal::of(change.name(), Cannot::OfHost));
         };
         let container = || name.to_owned();
-        if service.keeps_data && change.has_other_image() {
+        if service.refuses_older_program() && change.has_other_image() {
             return Err(Refusal::of(container(), MustNot::OlderProgram));
         }
         let [ports, rights] = [change.closed_ports(), change.removed_rights()]

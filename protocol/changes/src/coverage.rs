@@ -50,7 +50,7 @@ pub fn coverage_of(
             .as_ref()
             .filter(|_| service.is_container)
             .map(|unit| format!("its container, because {unit} manages that")),
-        match (service.keeps_data, service.is_container) {
+        match (service.refuses_older_program(), service.is_container) {
             (true, _) => Some("its program, because an older one can damage its data".to_owned()),
             (false, false) => unkept.map(|why| format!("its packages, because {why}")),
             (false, true) => None,

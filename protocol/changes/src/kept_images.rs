@@ -1,6 +1,6 @@
 //! Decides which images get a tag of ours, so that `docker image prune` leaves the way back.
 //!
-//! An image only gets it when it has lost its own name. The tag goes when the next version has worked for a while.
+//! An image usually gets it when it has lost its own name. The tag goes when the next version has worked for a while.
 //! The next deploy comes before the next prune. So if it may lack room, we delete what a prune has spared for us.
 
 use std::{
@@ -36,6 +36,8 @@ pub struct ImageHost {
     pub available_bytes: u64,
     /// Whether someone has pruned images since the last choice.
     pub was_pruned: bool,
+    /// With containerd, a build or an import deletes the image whose name it takes. So our tag must come before that.
+    pub loses_replaced_images: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -95,7 +97,8 @@ impl KeptImages {
             .into_iter()
             .map(|(_, it)| it)
             .filter(|it| room.checked_sub(it.bytes).map(|left| room = left).is_some());
-        let used = nameless().filter(|it| self.in_use.contains(&it.id));
+        let used = all.iter().filter(|it| self.in_use.contains(&it.id));
+        let used = used.filter(|it| !it.has_name || host.loses_replaced_images);
         let kept = fitting.chain(used).map(|it| it.id.clone()).collect();
         ImageChoice { kept, deleted: BTreeSet::new() }
     }
@@ -121,6 +124,7 @@ mod tests {
         used_percent: 50,
         available_bytes: 100 << 30,
         was_pruned: false,
+        loses_replaced_images: false,
     };
 
     /// A deploy has replaced the image `old` with `new`. Each has 250 bytes.
@@ -142,6 +146,14 @@ mod tests {
             kept.record_use(BTreeSet::new(), Duration::ZERO);
             assert_eq!(kept.choose(&all, host).kept.len(), count, "without a container");
         }
+    }
+
+    #[test]
+    fn image_in_use_is_tagged_in_advance_if_a_build_would_delete_it() {
+        let (mut kept, all) = after_deploy(false);
+        let host = ImageHost { loses_replaced_images: true, ..ROOMY };
+        assert_eq!(Vec::from_iter(kept.choose(&all, host).kept), ["new", "old"]);
+        assert!(kept.choose(&all, ImageHost { available_bytes: 220, ..host }).kept.is_empty());
     }
 
     #[test]

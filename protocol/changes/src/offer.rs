@@ -30,6 +30,8 @@ pub(crate) struct UndoPlan {
     pub(crate) first: Option<String>,
     /// The changes that may be the cause too, and can't go back.
     pub(crate) left: BTreeSet<String>,
+    /// It has files to which the failure doesn't point.
+    pub(crate) is_widened: bool,
 }
 
 /// One undo for each path, and a folder before its entries. The undo of its content also restores its owner.
@@ -67,6 +69,7 @@ impl UndoPlan {
     pub(crate) fn needs_person(&self) -> bool {
         self.risks.iter().any(|it| *it != Risk::Migration)
             || !self.left.is_empty()
+            || self.is_widened
             || self.whole_list().is_none()
     }
 

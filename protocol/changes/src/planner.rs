@@ -5,6 +5,7 @@
 
 use crate::{
     change::Change,
+    databases::databases_of,
     definition::ContainerVersion,
     diagnosis::Undo,
     installers::command_for,
@@ -39,6 +40,8 @@ impl Record<'_> {
             on_host(&plan.all).map_err(|why| self.refusal_on_host(lead, &plan, why.into()))?;
         plan.effects.guests.retain(|name| plan.all.iter().all(|it| it.path != *name));
         plan.risks.extend(plan.effects.passwords.iter().cloned().map(Risk::Credentials));
+        let databases = databases_of(&plan.all, self.services, self.host);
+        plan.risks.extend(databases.into_iter().map(Risk::Database));
         Ok(plan)
     }
 

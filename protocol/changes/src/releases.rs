@@ -157,7 +157,7 @@ impl Record<'_> {
         let users = self.users_of(&plan.all, true);
         let mut services =
             users.iter().filter_map(|it| self.services.get(it)).chain(self.owner(one));
-        if services.any(|it| it.keeps_data) {
+        if services.any(|it| it.refuses_older_program()) {
             return Err(Refusal::of(undo.path, MustNot::OlderProgram));
         } else if plan.restarts.is_empty() {
             let advice = install_command(&plan.all, self.host);

@@ -36,6 +36,8 @@ pub enum Risk {
     OtherEdit(String),
     /// The newer code may have written to a database.
     Migration,
+    /// It may have written to this file of SQLite, which is copied first.
+    Database(String),
 }
 
 /// Such as `a, b, c and 2 more`.
@@ -56,7 +58,8 @@ impl Risk {
 
     /// Those that a question must show. Its action names a rename, and each undo of a deploy says that migrations stay.
     pub(crate) fn sentences(all: &BTreeSet<Self>) -> Vec<String> {
-        let [mut secrets, mut users, mut rivals, mut edits] = [const { Vec::new() }; 4];
+        let [mut secrets, mut users, mut rivals, mut edits, mut databases] =
+            [const { Vec::new() }; 5];
         let (mut others, mut keys) = (Vec::new(), "");
         for risk in all {
             match risk {
@@ -64,6 +67,7 @@ impl Risk {
                 Self::Access(who) => users.push(who),
                 Self::Rival(path) => rivals.push(path),
                 Self::OtherEdit(path) => edits.push(path),
+                Self::Database(path) => databases.push(path),
                 Self::AccessToKeys | Self::AccessToTree => {
                     keys = ", also to any password or key in it";
                 }
@@ -92,6 +96,11 @@ impl Risk {
             ("That gives ", users.join(" and "), format!(" access again{keys}")),
             ("That also takes back the edit of ", listed(edits), String::new()),
             ("Approve only if there is no data in ", listed(rivals), String::new()),
+            (
+                "The newer version may have migrated ",
+                listed(databases),
+                ", so that is copied first".to_owned(),
+            ),
         ];
         let named = named.into_iter().filter(|(_, names, _)| !names.is_empty());
         named.map(|(begin, names, end)| format!("{begin}{names}{end}")).chain(others).collect()

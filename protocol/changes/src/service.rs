@@ -54,6 +54,10 @@ pub struct Service {
     pub written: BTreeSet<String>,
     /// Whether it has had files open for writing that are no logs, as a database has.
     pub keeps_data: bool,
+    /// Those of these files that are of SQLite, by their paths on the host, and whether it has had any other.
+    pub sqlite_files: BTreeSet<String>,
+    pub has_other_data: bool,
+    pub latest_edit: Option<crate::Edit>,
     /// The cgroup of its processes. A program shares it with its manager.
     pub cgroup: String,
     /// The unit that runs this program or this container.

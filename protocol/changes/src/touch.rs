@@ -5,7 +5,10 @@
 use crate::version::State;
 use protocol_types::time::Timestamp;
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeMap, fmt};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
 
 /// Stored on the host as JSON.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -30,6 +33,23 @@ impl fmt::Display for Author {
             Self::User(name) => write!(f, "the user {name}"),
             Self::Unit(name) => f.write_str(name),
         }
+    }
+}
+
+/// Tells two terminals or logins of one user apart. Stored on the host as JSON.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Seat {
+    /// The kernel's number of its login.
+    pub login: Option<u32>,
+    /// The terminals of the process and of its ancestors. `sudo` opens a further one.
+    pub terminals: BTreeSet<i32>,
+}
+
+impl Seat {
+    pub(crate) fn is_apart_from(&self, other: &Self) -> bool {
+        let have_terminals = !self.terminals.is_empty() && !other.terminals.is_empty();
+        self.login.zip(other.login).is_some_and(|(a, b)| a != b)
+            || (have_terminals && self.terminals.is_disjoint(&other.terminals))
     }
 }
 
@@ -63,6 +83,8 @@ pub struct Touch {
     pub kind: TouchKind,
     /// `None` if the process had ended before the agent looked.
     pub author: Option<Author>,
+    #[serde(skip_serializing_if = "protocol_types::numbered::is_default")]
+    pub seat: Seat,
     /// The owner and the mode afterward.
     pub state: Option<State>,
     /// When each service has first opened it since.

@@ -11,7 +11,7 @@ use crate::{
     record::{Record, ServiceNow},
     risk::{Risk, listed},
     service::Service,
-    touch::Author,
+    touch::{Author, Seat},
     version::Subject,
 };
 use protocol_types::time::Timestamp;
@@ -24,6 +24,7 @@ pub struct Caller {
     pub author: Option<Author>,
     /// Without a login, the command is another author as soon as it changes its user.
     pub has_login: bool,
+    pub seat: Seat,
 }
 
 /// One run of a command. Stored on the host as JSON.
@@ -87,7 +88,13 @@ impl Record<'_> {
             it.is_significant()
                 && (it.keeps_content() || !it.subject.path().is_some_and(is_written))
         });
-        all.into_iter().partition(|it| command.has_made(it))
+        let is_from_elsewhere = |change: &Change| {
+            let touch = change.subject.path().and_then(|it| self.history.touches.get(it));
+            touch.is_some_and(|it| {
+                it.at >= command.began_at && it.seat.is_apart_from(&command.caller.seat)
+            })
+        };
+        all.into_iter().partition(|it| command.has_made(it) && !is_from_elsewhere(it))
     }
 
     fn is_of(self, change: &Change, (name, service): (&String, &Service)) -> bool {
@@ -226,7 +233,9 @@ impl Record<'_> {
 fn risks_of(plan: UndoPlan, command: &TrialCommand) -> BTreeSet<Risk> {
     plan.risks
         .into_iter()
-        .filter(|it| *it != Risk::Migration || !command.accepts_migration)
+        .filter(|it| {
+            !matches!(it, Risk::Migration | Risk::Database(_)) || !command.accepts_migration
+        })
         .collect()
 }
 

@@ -26,6 +26,7 @@ pub(crate) struct Choice {
     pub(crate) first: Option<String>,
     /// Nothing tells which of them is wrong.
     pub(crate) is_guess: bool,
+    is_widened: bool,
     risks: BTreeSet<Risk>,
     left: BTreeSet<String>,
 }
@@ -101,6 +102,7 @@ impl Failure<'_> {
         }
         let mut plan = record.plan(&choice.all, on_host)?;
         plan.risks.append(&mut choice.risks);
+        plan.is_widened = choice.is_widened;
         (plan.first, plan.left) = (choice.first.take(), std::mem::take(&mut choice.left));
         Ok((choice, plan))
     }
@@ -113,7 +115,7 @@ impl Failure<'_> {
         let mut choice =
             Choice::of(named.filter(|it| it.change.at.plus(ONE_CHANGE_WITHIN) >= latest));
         // A server stops at its first error, so the next file of that command may be wrong too.
-        let lead = choice.all[0].clone();
+        let (lead, named) = (choice.all[0].clone(), choice.all.len());
         let is_alike = |it: &Ranked| {
             lead.word.as_deref().is_some_and(|word| it.change.changed_words().contains(word))
         };
@@ -127,6 +129,7 @@ impl Failure<'_> {
             choice.first = lead.change.subject.path().map(str::to_owned);
             choice.all.extend(others);
         }
+        choice.is_widened = choice.all.len() > named;
         choice
     }
 

@@ -177,16 +177,21 @@ impl Story {
     }
 
     pub(crate) fn next_line(&self, shown: Option<&str>) -> String {
-        let manual = match &self.findings.remedy {
+        let step = match &self.findings.remedy {
             Some(Remedy::Manual { step, .. }) => step.as_ref(),
             Some(Remedy::Undo(_)) | None => None,
         };
-        let manual = manual.and_then(|it| it.sentence(&self.effect.host));
+        let manual = step.and_then(|it| it.sentence(&self.effect.host));
         sentences([match &self.next {
             Next::Nothing => String::new(),
             Next::Question(question) => {
                 let text = self.question_after(shown).unwrap_or_default();
-                return format!("{text} {}", question.command(self));
+                let asked = format!("{text} {}", question.command(self));
+                // A start doesn't cure a bad release, so its way back must not get lost.
+                let has_command =
+                    matches!(step, Some(crate::ManualStep::GoBack(_))) && !question.is_undo;
+                let way_back = manual.filter(|_| has_command).map(|it| sentences([it]));
+                return Vec::from_iter([asked].into_iter().chain(way_back)).join(" ");
             }
             Next::Continues(step) => format!("Next: {step}"),
             Next::OnHold(reason) => format!("The repair is on hold: {reason}"),

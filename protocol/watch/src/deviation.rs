@@ -51,6 +51,7 @@ pub(crate) enum Signal {
     Reload,
     Error(u32),
     Line(Shape),
+    Logins,
     /// These two come from the sample of the ports.
     Listener(u16),
     /// With the number of its wakeups.
@@ -72,7 +73,7 @@ impl Signal {
 
     /// Whether it only shows when a client or a job comes.
     pub(crate) const fn is_event(&self) -> bool {
-        matches!(self, Self::Route(_) | Self::Error(_) | Self::Line(_) | Self::Pages)
+        matches!(self, Self::Route(_) | Self::Error(_) | Self::Line(_) | Self::Logins | Self::Pages)
     }
 }
 

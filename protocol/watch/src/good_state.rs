@@ -2,6 +2,7 @@
 
 use crate::{
     ServiceId,
+    deviation::{FREQUENT_GAP, RARE_GAP},
     life::{KnownRoles, SiteHistory, ports::KnownPorts},
     logged::Shape,
     rules::timers::Timers,
@@ -35,6 +36,7 @@ pub struct GoodState {
     pub(crate) routes: BTreeMap<u32, Route>,
     pub(crate) shapes: BTreeMap<Shape, Rhythm>,
     pub(crate) timers: Timers,
+    pub(crate) logins: KnownLogins,
 }
 
 impl GoodState {
@@ -63,6 +65,15 @@ pub(crate) struct UsualErrors {
     pub(crate) reported: BTreeSet<u32>,
 }
 
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct KnownLogins {
+    /// Digests of the addresses that it has accepted. The latest comes last.
+    pub(crate) clients: Vec<Option<u32>>,
+    /// When it has last kept refusing a client, although no edit explained that.
+    pub(crate) noise_at: Option<Timestamp>,
+}
+
 /// The first words of a page.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(crate) struct PageWords {
@@ -82,7 +93,7 @@ pub(crate) struct Route {
     pub(crate) has_failed: bool,
 }
 
-/// How regularly a service logs lines of one shape.
+/// How regularly a service logs lines of one shape, or writes its data.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Rhythm {
@@ -91,4 +102,26 @@ pub(crate) struct Rhythm {
     pub(crate) gap: Duration,
     #[serde(skip)]
     pub(crate) last: Option<Duration>,
+}
+
+impl Rhythm {
+    const STEADY_AFTER: u8 = 4;
+    /// Work has stopped after so many of its usual gaps.
+    pub(crate) const GAPS_MISSED: u32 = 3;
+
+    pub(crate) fn add(&mut self, now: Duration) {
+        let gap = self.last.map_or(Duration::ZERO, |last| now.saturating_sub(last));
+        let (samples, gap) =
+            if gap > RARE_GAP { (0, Duration::ZERO) } else { (self.samples, gap.max(self.gap)) };
+        *self = Self { samples: Self::STEADY_AFTER.min(samples + 1), gap, last: Some(now) };
+    }
+
+    pub(crate) fn is_steady_at(&self, at: Duration) -> bool {
+        self.samples >= Self::STEADY_AFTER
+            && self.last.is_some_and(|last| at <= last + self.gap + FREQUENT_GAP)
+    }
+
+    pub(crate) fn is_overdue(&self, now: Duration) -> bool {
+        self.last.is_some_and(|last| now >= last + self.gap * Self::GAPS_MISSED)
+    }
 }

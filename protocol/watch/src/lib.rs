@@ -36,6 +36,7 @@ mod input;
 mod left_down;
 pub mod life;
 mod logged;
+mod login;
 pub mod looks;
 mod outage;
 mod past;

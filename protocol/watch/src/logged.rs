@@ -1,7 +1,11 @@
 //! Finds the requests, the errors and the shapes of the lines that a service logs. None of their text is kept.
 
-use crate::requests::{Requests, digest};
+use crate::{
+    login::Login,
+    requests::{Requests, digest},
+};
 use protocol_changes::log_lines;
+use protocol_types::numbered::is_default;
 use regex::bytes::Regex;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, sync::LazyLock};
@@ -75,6 +79,9 @@ pub(crate) struct LoggedError {
     /// A digest of its first words.
     pub(crate) kind: u32,
     pub(crate) severity: Severity,
+    /// It is about a login.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) is_refusal: bool,
 }
 
 /// The first plain words of a line or a page, as one bit for each.
@@ -104,6 +111,8 @@ pub struct Logged {
     /// Our own ones count here.
     pub has_requests: bool,
     pub(crate) errors: Vec<LoggedError>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) logins: Vec<Login>,
     /// Each with whether its level calls it routine.
     pub(crate) shapes: BTreeMap<Shape, bool>,
     /// Those that are no requests.
@@ -118,7 +127,7 @@ impl Logged {
     /// A daemon such as rsyslog writes the lines and the requests of others.
     pub fn keep_own(&mut self, has_own_lines: bool, is_server: bool) {
         if !has_own_lines {
-            (self.errors, self.shapes, self.lines) = Default::default();
+            (self.errors, self.logins, self.shapes, self.lines) = Default::default();
         }
         if !is_server {
             (self.requests, self.has_requests) = Default::default();
@@ -149,11 +158,19 @@ impl Logged {
         if line.starts_with("{\"log\":") {
             let entry = serde_json::from_str::<serde_json::Value>(line).unwrap_or_default();
             return entry["log"].as_str().is_some_and(|inner| self.add(inner, None));
-        } else if self.add_request(line) || self.errors.len() >= ERRORS_MAX {
+        } else if self.add_request(line) {
+            return false;
+        }
+        let login = Login::of(line);
+        // A flood of refusals must not hide a success.
+        let room = |it: &Login| if it.is_accepted { 2 * ERRORS_MAX } else { ERRORS_MAX };
+        self.logins.extend(login.filter(|it| self.logins.len() < room(it)));
+        if self.errors.len() >= ERRORS_MAX {
             return false;
         }
         let (level, is_shaped) = (level_of(line), self.lines < SHAPED_MAX);
-        let error = error_in(line, &level, priority);
+        let is_refusal = login.is_some_and(|it| !it.is_accepted);
+        let error = error_in(line, &level, priority).map(|it| LoggedError { is_refusal, ..it });
         let is_routine = !level.is_empty() && error.is_none() && !level.contains("warn");
         self.lines += 1;
         self.shapes.extend(is_shaped.then(|| Shape::of(line)).flatten().zip(Some(is_routine)));
@@ -194,7 +211,11 @@ fn error_in(line: &str, level: &str, priority: Option<u8>) -> Option<LoggedError
     let words = text.split(' ').map(|word| word.trim_matches([':', ',', '.', '[', ']']));
     let words = words.filter(|word| word.len() > 3 && word.chars().all(char::is_alphabetic));
     let kind = digest(&String::from_iter(words.take(KIND_WORDS).chain(of_system)));
-    Some(LoggedError { kind, severity: of_system.map_or(severity, |_| Severity::System) })
+    Some(LoggedError {
+        kind,
+        severity: of_system.map_or(severity, |_| Severity::System),
+        is_refusal: false,
+    })
 }
 
 fn request_in(line: &str) -> Option<(String, String, u16)> {

@@ -76,6 +76,9 @@ pub struct WorkSample {
     pub logged: Logged,
     /// The end of the logs that were just found. It teaches, but proves nothing about the present.
     pub logged_earlier: Logged,
+    /// When it has last changed one of its known files with data.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub written_at: Option<Timestamp>,
     pub complaints: Vec<Complaint>,
     /// When the file of [`Watch::rejected_file`](crate::Watch::rejected_file) was last edited.
     pub edited: Option<Timestamp>,

@@ -7,7 +7,7 @@ use crate::{
     life::Titles,
     requests::ALL,
     rules::{
-        addresses, errors, processes, settings, site,
+        addresses, errors, logins, processes, settings, site,
         state::{Around, Recent, Service},
         successor, trial, visitors,
     },
@@ -93,7 +93,8 @@ fn follow_work(service: &mut Service, sample: &WorkSample, around: &Around<'_>) 
         addresses::follow(service, clients, true, around);
     }
     settings::follow(service, sample, around);
-    errors::follow(service, sample, lines_count, around);
+    let are_refusals_ordinary = logins::follow(service, sample, around);
+    errors::follow(service, sample, [lines_count, are_refusals_ordinary], around);
     trial::follow(service, sample, lines_count, around);
     Health::Works("has its usual processes".to_owned())
 }

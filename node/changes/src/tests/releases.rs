@@ -236,7 +236,10 @@ fn archive_only_goes_back_unasked_if_it_brings_back_no_password() {
         let folder = Folder::new(&format!("{first}; cp -r 1 2; {edit}"));
         let paths = ["1", "2"].map(|name| folder.path(name));
         let [earlier, present] = paths.each_ref().map(|path| ["tar", "-cC", path.as_str(), "."]);
-        let compared = crate::archives::compare([&earlier, &present], |_| true);
+        let compared = crate::archives::compare(
+            [&earlier[..], &present].map(crate::archives::Archive::OfCommand),
+            |_| true,
+        );
         assert_eq!(
             compared.as_ref().is_ok_and(|it| it.is_empty()),
             goes_back,

@@ -86,7 +86,11 @@ impl<'a> Restoration<'a> {
         let kept = kept.map_err(|why| {
             StepError::declined(format!("the present files can't be saved: {why}"))
         })?;
-        let kept = format!("Both versions are in {}", kept.display());
+        let copies = changes.keep_databases(&self.undo, kept.clone()).await;
+        let copies = copies
+            .map_err(|why| StepError::declined(format!("a database can't be copied: {why}")))?;
+        let copies = copies.map(|it| format!(", and the databases in {}", it.display()));
+        let kept = format!("Both versions are in {}{}", kept.display(), copies.unwrap_or_default());
         let edited_at = self.resumes_since.or(changes.edited_at(&self.undo).await);
         let why = match self.restore(&mut restored, edited_at, &others).await {
             Ok(done) => {

@@ -187,6 +187,7 @@ pub(crate) async fn assemble(
     tokio::spawn(stop.clone().run_until_cancelled_owned(passing_on));
     let mesh_secrets = node_system::secrets::MeshSecrets::default();
     let changes = node_changes::Changes::open(data, &facts, config.private_paths(data));
+    changes.finish_undo().await;
     let applied = watch::Sender::default();
     if config.backup.is_some() || config.intake.iter().any(|mapping| !mapping.run.is_empty()) {
         uplink.demand.keep_always();

@@ -6,7 +6,7 @@ use super::{
     census::Census,
     loads,
     members::Members,
-    open_logs::OpenLogs,
+    open_logs::{OpenLogs, is_log_path},
     rejections, serving, threads, uptime,
     usage::{Usage, memory_of},
 };
@@ -15,14 +15,17 @@ use crate::{
     facts::{Facts, service_memory::Sampled, sockets::Queues},
     managers::systemd::journal_stream::{JournalStream, Line, Source},
 };
-use node_disk::blocking::run_blocking;
-use protocol::document::Check;
+use node_disk::{blocking::run_blocking, file_names::path_of};
+use protocol::{document::Check, types::time::Timestamp};
 use protocol_watch::{Clients, Run, Sample, ServiceId, Timer, WorkSample};
 use std::{
     net::SocketAddr,
     path::{Path, PathBuf},
-    time::Duration,
+    time::{Duration, UNIX_EPOCH},
 };
+
+/// Each sample looks at so many files that a server has written.
+const DATA_FILES_MAX: usize = 8;
 
 /// A running service.
 #[derive(Debug, Clone)]
@@ -77,6 +80,10 @@ pub async fn examine(facts: &Facts, check: &Check, subject: Subject) -> HostResu
     let lines = source.map(|it| facts.shared::<JournalStream>().take(it)).unwrap_or_default();
     let rejected = services.ask(|it| it.rejected_file(id));
     let may_be_restarted = !subject.run.has_guests && !services.get(id).is_database;
+    let data = services.ask(|it| {
+        let written = it.files_of(&id.name).into_iter().flat_map(|it| &it.written);
+        Vec::from_iter(written.filter(|it| !is_log_path(it)).take(DATA_FILES_MAX).cloned())
+    });
     let read = run_blocking(move || {
         let mut sample =
             sampler.read(&proc, &subject, queues.as_ref().as_ref()?, &lines, has_own_logs);
@@ -84,7 +91,13 @@ pub async fn examine(facts: &Facts, check: &Check, subject: Subject) -> HostResu
             sample.timers = sampler.timers(&proc);
         }
         let edited = rejected.as_deref().and_then(rejections::edited_at);
-        Ok::<_, HostError>((sampler, Box::new(WorkSample { edited, ..sample })))
+        let data = data.iter().filter(|_| !sample.listeners.is_empty());
+        let written_at = data
+            .filter_map(|it| path_of(it).symlink_metadata().and_then(|it| it.modified()).ok())
+            .max();
+        let written_at = written_at.and_then(|it| it.duration_since(UNIX_EPOCH).ok());
+        let written_at = written_at.map(|it| Timestamp::default().plus(it));
+        Ok::<_, HostError>((sampler, Box::new(WorkSample { edited, written_at, ..sample })))
     });
     let (mut sampler, mut sample) = read.await??;
     if sample.run.needs_ports {

@@ -158,7 +158,7 @@ impl Server {
             author: Some(Author::User("anna".to_owned())),
             state: (kind != TouchKind::Removed).then(State::default),
             read_by: read_by.into_iter().collect(),
-            repeats: 0,
+            ..Touch::default()
         };
         self.history.touches.insert(path.to_owned(), touch);
     }

@@ -228,3 +228,23 @@ fn log_is_only_quoted_if_each_large_closed_file_was_searched() {
         );
     }
 }
+
+#[test]
+fn latest_edit_says_whether_it_revokes_some_logins_or_all() {
+    const USERS: &str = "/etc/nginx/users";
+    for (before, after, revokes) in [
+        ("anna:fig\nbob:yam", "anna:fig", Revoked::Some),
+        ("anna:fig\nbob:yam", "anna:fig\nbob:pea", Revoked::Some),
+        ("anna:fig\nbob:yam", "annafig\nbobyam", Revoked::All),
+        ("# staff\nanna:{PLAIN}fig", "# staff", Revoked::All),
+        ("anna:fig", "anna:fig\nbob:yam", Revoked::Nothing),
+        ("workers: 4", "workers: 5", Revoked::Nothing),
+    ] {
+        let mut server = Server::new();
+        server.write(USERS, before, 1);
+        let edit = |it: &Server| it.history.latest_edit(&it.services["nginx.service"], &Copies);
+        assert_eq!(edit(&server), None);
+        server.write(USERS, after, 9_000);
+        assert_eq!(edit(&server), Some(Edit { at: at(9_000), revokes }), "{after}");
+    }
+}

@@ -160,7 +160,7 @@ fn two_authors_at_one_time_make_two_events() {
 }
 
 #[test]
-fn image_returns_unless_its_container_keeps_data() {
+fn image_returns_unless_its_container_keeps_other_data_than_sqlite() {
     let mut server =
         deployed("container:shop.service", Kind::File, ["image web:1 aa", "image web:2 bb"]);
     server.shop().is_container = true;
@@ -173,6 +173,13 @@ fn image_returns_unless_its_container_keeps_data() {
             .contains("create shop.service anew from the image web:1 aa")
     );
     server.shop().keeps_data = true;
+    assert_eq!(server.undone(), [""; 0]);
+    server.shop().sqlite_files.insert("/srv/posts.db".to_owned());
+    let found = server.findings();
+    let text = found.diagnosis.findings.hint_text();
+    assert!(text.contains("may have migrated /srv/posts.db, so that is copied first"), "{text}");
+    assert!(found.needs_person && !found.undo.is_empty());
+    server.shop().record_database(true);
     assert_eq!(server.undone(), [""; 0]);
 }
 

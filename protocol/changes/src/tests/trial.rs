@@ -8,9 +8,13 @@ fn anna() -> Option<Author> {
     Some(Author::User("anna".to_owned()))
 }
 
+fn seat(login: u32, terminals: &[i32]) -> Seat {
+    Seat { login: Some(login), terminals: terminals.iter().copied().collect() }
+}
+
 /// Anna's command runs from second 9,000 to 9,010.
 fn command() -> TrialCommand {
-    let caller = Caller { author: anna(), has_login: true };
+    let caller = Caller { author: anna(), has_login: true, seat: seat(7, &[1, 2]) };
     TrialCommand {
         caller,
         began_at: at(9_000),
@@ -49,6 +53,21 @@ fn all_of_the_command_goes_back_and_nothing_of_others() {
             "Others have changed these, so they stay: /etc/motd, /etc/nginx/later.conf"
         ]
     );
+}
+
+#[test]
+fn edit_from_another_terminal_or_login_of_the_caller_stays() {
+    for (other, is_own) in [
+        (seat(7, &[1, 2, 3]), true),
+        (seat(7, &[]), true),
+        (seat(7, &[4]), false),
+        (seat(8, &[]), false),
+    ] {
+        let mut server = Server::new();
+        server.write_as(anna(), "/etc/motd", "hi", 9_001);
+        server.history.touches.get_mut("/etc/motd").unwrap().seat = other.clone();
+        assert_eq!(server.after_trial(NGINX, &command()).0 == ["/etc/motd"], is_own, "{other:?}");
+    }
 }
 
 #[test]

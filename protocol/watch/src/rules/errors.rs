@@ -35,7 +35,7 @@ impl UsualErrors {
 pub(crate) fn follow(
     service: &mut Service,
     sample: &WorkSample,
-    counts: bool,
+    [counts, are_refusals_ordinary]: [bool; 2],
     around: &Around<'_>,
 ) {
     let Service { good, deviations, recent, .. } = service;
@@ -71,9 +71,14 @@ pub(crate) fn follow(
         }
         goes_on
     });
-    for &LoggedError { kind, severity } in
+    for one in new.iter().filter(|it| it.is_refusal && are_refusals_ordinary) {
+        usual.learn(one.kind, USUAL_AFTER);
+        deviations.end_if(|it| it.signal == Signal::Error(one.kind) && !it.is_confirmed);
+    }
+    for &LoggedError { kind, severity, is_refusal } in
         new.iter().filter(|it| !usual.harmless.contains(&(it.kind, USUAL_AFTER)))
     {
+        let counts = counts && !(is_refusal && are_refusals_ordinary);
         let known = deviations.get(&Signal::Error(kind)).map(|it| it.is_confirmed);
         if known == Some(true) || (counts && (known.is_some() || deviations.0.len() < KINDS_MAX)) {
             let one = deviations.see(

@@ -7,12 +7,14 @@
 //! - `timers` remembers the waits of its housekeeping.
 //! - `visitors` follows requests, and the backends of a proxy.
 //! - `errors` follows error lines, `settings` a rejected edit, and `trial` the other lines after a load.
+//! - `logins` follows the clients that a server refuses.
 //! - `site` judges our own visits, `content` the text that they get, and `successor` a site that another one has replaced.
 
 pub(crate) mod addresses;
 pub(crate) mod clients;
 mod content;
 pub(crate) mod errors;
+pub(crate) mod logins;
 pub(crate) mod processes;
 pub(crate) mod settings;
 pub(crate) mod site;

@@ -2,7 +2,7 @@
 
 use crate::{
     deviation::{Deviation, Deviations},
-    good_state::GoodState,
+    good_state::{GoodState, Rhythm},
     life::{Backlog, ServiceHistory, Wakeups},
     logged::Shape,
     requests::Tally,
@@ -93,6 +93,10 @@ pub(crate) struct Recent {
     pub(crate) failed_visitor_at: Option<Duration>,
     /// The latest sample with lines of which none is a request or an error.
     pub(crate) logged_work_at: Option<Duration>,
+    /// The latest sample with an accepted login, and the changes of its data.
+    pub(crate) login_at: Option<Duration>,
+    pub(crate) written_at: Option<Timestamp>,
+    pub(crate) writes: Rhythm,
     /// For a site: whether its failure has begun with the start of a service.
     pub(crate) has_failed_at_start: bool,
     /// For a site: the silent one that has once stood in its place.

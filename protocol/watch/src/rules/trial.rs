@@ -8,7 +8,7 @@ use super::{
     state::{Around, Service, TRIAL_MAX, Trial},
 };
 use crate::{
-    deviation::{FREQUENT_GAP, RARE_GAP, Signal},
+    deviation::{RARE_GAP, Signal},
     good_state::Rhythm,
     health::Effect,
     logged::{Logged, Shape, WRITES},
@@ -20,10 +20,7 @@ use std::{
     time::Duration,
 };
 
-const STEADY_AFTER: u8 = 4;
 const SHAPES_MAX: usize = 64;
-/// Work has stopped after so many of its usual gaps.
-const GAPS_MISSED: u32 = 3;
 
 pub(crate) fn follow(
     service: &mut Service,
@@ -75,7 +72,7 @@ pub(crate) fn follow(
             one.confirm_if(
                 has_started
                     && one.has_repeated_for(LASTS)
-                    && gap.is_some_and(|it| age >= it * GAPS_MISSED),
+                    && gap.is_some_and(|it| age >= it * Rhythm::GAPS_MISSED),
             );
         }
     }
@@ -97,22 +94,12 @@ pub(crate) fn follow(
 }
 
 fn steady(shapes: &BTreeMap<Shape, Rhythm>, at: Duration) -> BTreeSet<Shape> {
-    let is_steady = |it: &Rhythm| {
-        it.samples >= STEADY_AFTER && it.last.is_some_and(|last| at <= last + it.gap + FREQUENT_GAP)
-    };
-    shapes.iter().filter(|(_, it)| is_steady(it)).map(|(shape, _)| *shape).collect()
+    shapes.iter().filter(|(_, it)| it.is_steady_at(at)).map(|(shape, _)| *shape).collect()
 }
 
 fn learn(shapes: &mut BTreeMap<Shape, Rhythm>, logged: &Logged, now: Duration) {
     for shape in logged.shapes.keys() {
-        let rhythm = shapes.entry(*shape).or_default();
-        let gap = rhythm.last.map_or(Duration::ZERO, |last| now.saturating_sub(last));
-        let (samples, gap) = if gap > RARE_GAP {
-            (0, Duration::ZERO)
-        } else {
-            (rhythm.samples, gap.max(rhythm.gap))
-        };
-        *rhythm = Rhythm { samples: STEADY_AFTER.min(samples + 1), gap, last: Some(now) };
+        shapes.entry(*shape).or_default().add(now);
     }
     if shapes.len() > SHAPES_MAX {
         let mut all = Vec::from_iter(std::mem::take(shapes));

@@ -5,6 +5,7 @@ mod corpus;
 mod gate;
 mod healing;
 mod host;
+mod logins;
 mod looks;
 mod outages;
 mod recordings;

@@ -1,5 +1,6 @@
 """A Compose project on Docker's own network, behind nginx in a container."""
 
+import json
 import re
 import time
 
@@ -17,8 +18,10 @@ UP = "cd /srv/store; docker compose up -d -t 1"
 PID = "docker inspect -f '{{.State.Pid}}'"
 
 
-def project(scene, host, adapt=lambda host: None):
-    put(host, "/etc/docker/daemon.json", '{"dns": ["10.0.0.254"]}')
+def project(scene, host, adapt=lambda host: None, has_containerd=False):
+    put(host, "/etc/docker/daemon.json", json.dumps({"dns": ["10.0.0.254"], "features": {"containerd-snapshotter": has_containerd}}))
+    if has_containerd:
+        host.run("systemctl stop docker containerd; mkdir -p /var/lib/containerd; mount -t tmpfs none /var/lib/containerd")
     host.run("""systemctl -q enable --now docker; install -D /bin/busybox /tmp/image/bin/busybox; cd /tmp/image; mkdir -m 1777 tmp; chmod 755 .
         ln -s busybox bin/sh
         cp -L --parents /usr/sbin/nginx $(ldd /usr/sbin/nginx | grep -o '/[^ ]*') /etc/passwd /etc/group .; tar -c . | docker import - tools""")
@@ -340,6 +343,25 @@ def compose_pruned_image(scene, host):
     host.run(question[1])
     if not happens(lambda: host.succeeds(VISIT)):
         raise Missed(f"not restored: {scene.messages()}")
+    return message
+
+
+def compose_with_containerd_and_sqlite(scene, host):
+    """A new image takes the name of the one in use, which containerd then deletes. The agent has no command `docker`, as with the snap."""
+    def adapt(host):
+        host.run("""sed -i "s|'echo Welcome|'exec 3<>/pages/posts; echo Welcome|" /srv/store/compose.yaml
+            docker run --rm -v store_pages:/pages tools busybox sh -c 'busybox printf "SQLite format 3\\000" >/pages/posts'""")
+        put(host, "/etc/systemd/system/hearten.service.d/snap.conf", "[Service]", "InaccessiblePaths=/usr/bin/docker")
+
+    project(scene, host, adapt, has_containerd=True)
+    wait_until(host, "docker images | grep hearten-undo")
+    host.run("""cd /tmp/image; rm bin/busybox; cp /bin/false bin/busybox; tar -c . | docker import - tools
+        cd /srv/store; docker compose up -d -t 1 --no-deps app; docker image prune -f""")
+    message = scene.reports(Unit(host, "store"), UNDO, r"may have migrated \S+/posts, so that is copied first", seconds=240)
+    host.run(re.search(UNDO, message)[1])
+    if not happens(lambda: host.succeeds(VISIT)):
+        raise Missed(f"not restored: {scene.messages()}")
+    host.run("grep -r 'SQLite format' /var/lib/hearten/databases/INC-*")
     return message
 
 

@@ -1,10 +1,13 @@
 """`hearten try`: a bad change goes back without a message, and a harmless one stays."""
 
+import re
 import time
 
+from ..system import FLEET
+from . import compose
 from .approval import UNDO, differences, disk
 from .bad_changes import THREE
-from .deploys import VISIT, as_deployer, store
+from .deploys import APPLICATION, VISIT, as_deployer, store
 from .deploys import protect as protect_store
 from .lockouts import is_reached, nftables
 from .safe_undo import page, program, protect, serves
@@ -15,6 +18,7 @@ from .whole_changes import DEFAULT, site
 
 situation = Topic()
 
+GUIDE = FLEET / "../../node/book/guides/trials.md"
 NOT_PROVEN = 10
 # The message about a failure comes at most this long after a quiet pause.
 MESSAGE_SECONDS = 60
@@ -131,3 +135,66 @@ def trial_of_a_firewall(scene, admin, _, host):
     if not is_reached(admin, host):
         raise Missed(f"it stays cut off: {said}")
     return f"{said} {trial(host, 'nft add table inet t; nft add chain inet t c; nft add rule inet t c counter', 0, 'stays')} {scene.messages()}"
+
+
+@situation(seconds=150)
+def trial_beside_another_terminal(scene, host):
+    """Root edits a file in a second terminal, while its command breaks the site. That edit stays."""
+    put(host, "/etc/motd", "first")
+    site(scene, host)
+    put(host, "/tmp/editor.sh", "until test -e /run/begun; do sleep 0.1; done; echo second >/etc/motd; sleep 5")
+    put(host, "/tmp/inner.sh", f"touch /run/begun; sleep 2; {CLOSED}")
+    host.run("setsid -f script -qc 'sh /tmp/editor.sh' /dev/null </dev/null >/dev/null")
+    said = " ".join(host.attempt("script -qec 'hearten try -- sh /tmp/inner.sh' /dev/null").stdout.split())
+    if not host.succeeds("grep second /etc/motd") or not serves(host, "default"):
+        raise Harm(f"the other edit is gone, or the site is down: {said}")
+    return said
+
+
+@situation(seconds=200)
+def trial_of_a_package(scene, host):
+    """apt-get installs a broken version, and then a good one. Its script restarts the service."""
+    def install(version, text):
+        put(host, "/tmp/new/usr/share/orders/app.py", text, f"# {version}")
+        put(host, "/tmp/new/DEBIAN/control", "Package: orders", f"Version: {version}", "Architecture: all", "Maintainer: Dev", "Description: Orders")
+        put(host, "/tmp/new/DEBIAN/postinst", "#!/bin/sh", "systemctl restart store || :")
+        file = f"/var/cache/apt/archives/orders_{version}_all.deb"
+        host.run(f"chmod +x /tmp/new/DEBIAN/postinst; mkdir -p /var/cache/apt/archives/partial; dpkg-deb -b /tmp/new {file}")
+        return f"apt-get -qq install {file}"
+
+    host.run(install(1, APPLICATION))
+    store(host, "/usr/share/orders", "true")
+    protect_store(scene, host)
+    bad = trial(host, install(2, "import leftpad"), 1, "restored orders")
+    host.run(f"{VISIT}; dpkg -s orders | grep 'Version: 1'")
+    good = trial(host, install(3, APPLICATION), 0, "has worked in store.service")
+    stays_quiet(scene)
+    return f"{bad} {good}"
+
+
+@situation(packages=["ansible-core"], seconds=200)
+def trial_by_ansible(scene, host):
+    """The play of the guide fails for a bad file, and its host gets the earlier one back."""
+    site(scene, host)
+    play = re.findall(r"```yaml\n(.*?)```", GUIDE.read_text(), re.DOTALL)[0]
+    put(host, "/root/play.yml", play.replace("sites-enabled/shop", "sites-enabled/default"))
+    put(host, "/root/hosts", "[web]", "localhost ansible_connection=local")
+    said = []
+    for line, code in [("deny all;", 2), ("gzip off;", 0)]:
+        host.run(f"sed '2a {line}' {DEFAULT} >/root/shop.conf.j2")
+        done = host.attempt("LC_ALL=C.UTF-8 ansible-playbook -v -i hosts play.yml </dev/null")
+        said += re.findall(r'"stderr": "(.*?)", "stderr_lines', done.stdout)
+        if done.returncode != code or not serves(host, "default"):
+            raise Missed(f"the play has ended with {done.returncode}: {done.stdout}")
+    host.run(f"grep 'gzip off' {DEFAULT}")
+    return " ".join(said)
+
+
+def trial_of_compose(scene, host):
+    """A bad `up` goes back, and a good one stays."""
+    compose.project(scene, host)
+    bad = trial(host, f"sed -i s/PORT=7000/PORT=seven/ /srv/store/.env; {compose.UP}", 1, "works again", "--accept-migration")
+    host.run(f"{compose.VISIT}; grep PORT=7000 /srv/store/.env")
+    good = trial(host, f"echo EDITION=2 >>/srv/store/.env; {compose.UP}", 0, "has worked in store-app-1")
+    stays_quiet(scene)
+    return f"{bad} {good}"

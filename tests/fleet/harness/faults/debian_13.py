@@ -2,7 +2,16 @@
 
 import subprocess
 
-from ..admins import compose, deploys, kept_data, managers, programs, stops
+from ..admins import (
+    compose,
+    deploys,
+    kept_data,
+    logins,
+    managers,
+    programs,
+    stops,
+    trials,
+)
 from ..admins.scene import Scene, happens
 from ..admins.situation import Finding, Harm, Missed
 from ..admins.units import Unit, put
@@ -93,9 +102,10 @@ SITUATIONS = {play.__name__.replace("_", "-"): play for play in [
     compose.compose_backend_hangs, compose.compose_killed_engine, compose.compose_failed_start,
     compose.compose_broken_engine, compose.compose_pruned_image, compose.compose_unhealthy_container, compose.compose_down,
     compose.compose_backup_stops_container, compose.compose_swarm_service, compose.compose_ordinary_work,
-    compose.compose_stopped_database, compose.compose_database_exits_with_zero, compose.compose_cost_of_fifty]}
+    compose.compose_stopped_database, compose.compose_database_exits_with_zero, compose.compose_cost_of_fifty,
+    compose.compose_with_containerd_and_sqlite, trials.trial_of_compose, logins.damaged_logins]}
 # The others get the software of "quadlet".
-STACKS = {"supervisord-without-autostart": "supervisor",
+STACKS = {"damaged-logins": "mail", "supervisord-without-autostart": "supervisor",
           "supervisord-programs": "supervisor", "pm2-programs": "pm2", "deploy-of-a-program": "supervisor",
           **{name: "compose" for name in SITUATIONS if "image" in name or "compose" in name}}
 

@@ -16,7 +16,7 @@ use crate::{
 use futures::{StreamExt, stream};
 use node_changes::{
     Symptom, age_of,
-    trial::{Trial, TrialEnd, TrialReach, TrialRecord, TrialWayBack},
+    trial::{Trial, TrialEnd, TrialEvidence, TrialRecord, TrialWayBack},
 };
 use node_probes::checks::watched::has_no_port;
 use node_system::{HostResult, services::uptime};
@@ -33,7 +33,6 @@ use tokio::time::{Instant, sleep};
 
 /// Each search for the cause reads logs. One mistake can break a hundred sites.
 const SEARCHES_MAX: usize = 3;
-const NAMED_MAX: usize = 5;
 
 type Ending = (TrialEnd, Vec<String>);
 
@@ -141,12 +140,13 @@ pub(super) async fn judge(daemon: &Daemon, trial: Trial) -> HostResult<Ending> {
     let (result, round) = Box::pin(watch(daemon, &trial)).await;
     let record =
         TrialRecord::read(&daemon.host.changes, &daemon.host.facts, &trial.command).await?;
+    let loaded = daemon.host.facts.services().ask(|it| it.latest_loads(None, uptime())).changed;
+    let has_load = uptime().saturating_sub(loaded) < age_of(trial.command.began_at);
+    let seen = |is_reached| TrialEvidence { working: round.working.clone(), has_load, is_reached };
     match (result, network) {
-        (Ok(()), NetworkEnd::Unchanged) => {
-            return Ok(proof(daemon, &trial, record.reach().await?, &round, None));
-        }
+        (Ok(()), NetworkEnd::Unchanged) => return Ok(record.reach().await?.end(&seen(None))),
         (Ok(()), NetworkEnd::Changed { is_reached }) => {
-            return Ok(proof(daemon, &trial, record.reach().await?, &round, Some(is_reached)));
+            return Ok(record.reach().await?.end(&seen(Some(is_reached))));
         }
         (Ok(()), NetworkEnd::StillCutOff(_)) => return Ok((TrialEnd::StillFails, Vec::new())),
         (Ok(()), NetworkEnd::TakenBack(_)) => {}
@@ -260,47 +260,4 @@ async fn wait_for_checks(daemon: &Daemon, trial: &Trial) {
     {
         sleep(CHECK_EVERY).await;
     }
-}
-
-fn first_of(all: &[String]) -> String {
-    let more = all.len().checked_sub(NAMED_MAX + 1).map(|it| format!(" and {} more", it + 1));
-    all[..all.len().min(NAMED_MAX)].join(", ") + &more.unwrap_or_default()
-}
-
-/// Nothing has failed. `is_reached` says whether the neighbors have confirmed a change of the network.
-fn proof(
-    daemon: &Daemon,
-    trial: &Trial,
-    reach: TrialReach,
-    round: &Round,
-    is_reached: Option<bool>,
-) -> Ending {
-    let TrialReach { services, unloaded, unwatched, has_firewall } = reach;
-    let is_reached = is_reached.or(has_firewall.then_some(false));
-    let loaded = daemon.host.facts.services().ask(|it| it.latest_loads(None, uptime())).changed;
-    let has_restart = uptime().saturating_sub(loaded) < age_of(trial.command.began_at)
-        && !round.working.is_empty();
-    let unseen = services.iter().filter(|it| !round.working.contains(*it));
-    let is_untouched = services.is_empty() && is_reached.is_none() && !has_restart;
-    let gaps = (unloaded.iter().map(|(service, name)| format!("{service} has not loaded {name}")))
-        .chain(unseen.map(|it| format!("no check shows that {it} works")))
-        .chain(
-            (is_reached == Some(false))
-                .then(|| "no other host can confirm the change of the network".to_owned()),
-        )
-        .chain(is_untouched.then(|| "the command has touched no watched service".to_owned()));
-    let (end, first) = match (Vec::from_iter(gaps), Vec::from_iter(services.iter().cloned())) {
-        (gaps, _) if !gaps.is_empty() => {
-            (TrialEnd::NotProven, format!("not proven: {}", first_of(&gaps)))
-        }
-        (_, names) if names.is_empty() => {
-            (TrialEnd::Works, "the change stays, and all still works".to_owned())
-        }
-        (_, names) => {
-            (TrialEnd::Works, format!("the change stays, and has worked in {}", first_of(&names)))
-        }
-    };
-    let rest =
-        (!unwatched.is_empty()).then(|| format!("no watched service has {}", first_of(&unwatched)));
-    (end, [first].into_iter().chain(rest).collect())
 }

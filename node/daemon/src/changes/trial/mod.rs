@@ -30,7 +30,7 @@ use tokio::time::sleep;
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// The pause ends by itself if the agent dies.
-const PAUSE_LASTS: Duration = Duration::from_mins(10);
+const PAUSE_LASTS: Duration = TrialEnd::EXPIRES_AFTER;
 const RENEW_EVERY: Duration = Duration::from_mins(4);
 
 /// The times of inodes come from a coarse clock, and must be later than the start of the trial.
@@ -193,16 +193,16 @@ async fn carry_out(daemon: &Daemon, trial: Trial) {
             pause(daemon, PAUSE_LASTS, true).await;
         }
     };
-    // People may have worked on the host since, so a failure no longer points to the command.
-    let is_stale = wall_clock().since(trial.seen_at) > PAUSE_LASTS && trial.way_back.is_none();
-    let (end, lines) = if is_stale {
-        (TrialEnd::NotProven, vec!["not proven: the agent was away for too long".to_owned()])
-    } else {
-        tokio::select! {
-            never = renewing => never,
-            ended = Box::pin(after_command(daemon)) => ended,
-        }
-    };
+    let absence = wall_clock().since(trial.seen_at);
+    let (end, lines) =
+        if let Some(ended) = TrialEnd::after_absence(absence, trial.way_back.is_some()) {
+            ended
+        } else {
+            tokio::select! {
+                never = renewing => never,
+                ended = Box::pin(after_command(daemon)) => ended,
+            }
+        };
     // An end of this pause could hit that of a person, so it only gets short. A failure that lasts is reported at once.
     pause(daemon, Duration::from_secs(1), end != TrialEnd::StillFails).await;
     update(daemon, |all| {

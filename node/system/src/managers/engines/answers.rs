@@ -405,6 +405,15 @@ impl Details {
         self.mounts.iter().flatten().filter(|it| it.r#type == "bind").map(|it| it.source.as_str())
     }
 
+    /// Where the host has a path of the container. `None` outside its volumes.
+    pub fn path_on_host(&self, path: &str) -> Option<String> {
+        let is_above = |it: &&Mount| Path::new(path).starts_with(&it.destination);
+        let mount =
+            self.mounts.iter().flatten().filter(is_above).max_by_key(|it| &it.destination)?;
+        let rest = path.strip_prefix(mount.destination.trim_end_matches('/'))?;
+        (!mount.source.is_empty()).then(|| format!("{}{rest}", mount.source))
+    }
+
     /// The bind mounts that it can't write, or that it sees where settings belong.
     pub fn protected_mounts(&self) -> impl Iterator<Item = &str> {
         let is_protected =

@@ -139,6 +139,15 @@ impl Engine {
                 self.error("the engine is stopped, and a request would start it".to_owned())
             );
         }
+        self.send_even_if_stopped(method, path, body).await
+    }
+
+    pub(super) async fn send_even_if_stopped(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<(&str, Vec<u8>)>,
+    ) -> Result<Response, ContainerError> {
         let failed = |error: reqwest::Error| self.error(root_cause(&error));
         let client = HttpClient::for_check(Arc::new(Trust::anyone()), None)
             .map_err(|error| self.error(error.to_string()))?;
@@ -160,12 +169,10 @@ impl Engine {
         self.read(self.request(method, path).await?).await
     }
 
-    pub(super) async fn post(&self, path: &str, body: &Value) -> Result<(), ContainerError> {
+    pub(super) async fn post(&self, path: &str, body: &Value) -> Result<Vec<u8>, ContainerError> {
         let body = ("application/json", body.to_string().into_bytes());
         let answer = self.read(self.send(Method::POST, path, Some(body)).await?).await?;
-        answer
-            .map(drop)
-            .ok_or_else(|| self.error("its image or one of its networks is gone".to_owned()))
+        answer.ok_or_else(|| self.error("its image or one of its networks is gone".to_owned()))
     }
 
     pub(super) async fn put_archive(&self, path: &str, tar: Vec<u8>) -> Result<(), ContainerError> {
@@ -174,7 +181,10 @@ impl Engine {
         answer.map(drop).ok_or_else(|| self.error("the container is gone".to_owned()))
     }
 
-    async fn read(&self, mut response: Response) -> Result<Option<Vec<u8>>, ContainerError> {
+    pub(super) async fn read(
+        &self,
+        mut response: Response,
+    ) -> Result<Option<Vec<u8>>, ContainerError> {
         let failed = |error: reqwest::Error| self.error(root_cause(&error));
         let mut bytes = Vec::new();
         while bytes.len() < ANSWER_BYTES_MAX

@@ -2,7 +2,7 @@
 //!
 //! Its text has one line for each part that people compare. A comment at its end has the whole of it.
 
-use super::{ContainerError, answers::STOPPED_LABEL, client::Engine, error::SOCKETS};
+use super::{ContainerError, answers::STOPPED_LABEL, docker::docker};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use std::{
@@ -80,10 +80,6 @@ fn is_set(value: &Value) -> bool {
         Value::Array(all) => !all.is_empty(),
         Value::Object(all) => !all.is_empty(),
     }
-}
-
-pub(super) fn docker() -> Engine {
-    Engine(SOCKETS[0].into())
 }
 
 impl Definition {

@@ -3,7 +3,7 @@
 //! No definition has them, so a new container gets them from the one that it replaces. They come in a tar archive, which
 //! has whole seconds. So their time tells them from the files of a program, whichever Compose file has named them.
 
-use super::{ContainerError, answers::Details, definition::docker};
+use super::{ContainerError, answers::Details, docker::docker};
 use data_encoding::BASE64;
 use jiff::Timestamp;
 use reqwest::Method;
@@ -63,13 +63,24 @@ pub async fn is_injected(container: &Details, path: &str) -> Result<bool, Contai
     Ok(stat(container, path).await?.is_some_and(|it| it.is_injected(&container.created)))
 }
 
-/// Whether it was last written right after the first start. After any later one, it may have the data of an earlier run.
+/// Whether it was last written right after a start. After a long run, it may have the data of that run.
 pub async fn is_of_entry_point(container: &Details, path: &str) -> Result<bool, ContainerError> {
-    let [started, finished] = container.state.times();
-    // The time of an end that has never come is before 1970. A container that has ended may have run several times.
-    let has_run_before = finished > Timestamp::UNIX_EPOCH;
-    let start = if has_run_before { container.created.parse().ok() } else { Some(started) };
-    Ok(stat(container, path).await?.zip(start).is_some_and(|(it, at)| it.is_written_soon_after(at)))
+    let found = stat(container, path).await?;
+    Ok(found
+        .is_some_and(|it| starts_without_data(container).any(|at| it.is_written_soon_after(at))))
+}
+
+/// The starts before which it has never run for longer than an entry point does.
+fn starts_without_data(container: &Details) -> impl Iterator<Item = Timestamp> {
+    let ([started, finished], created) =
+        (container.state.times(), container.created.parse::<Timestamp>().ok());
+    // Docker doubles its pause from a tenth of a second up to a minute, as long as each run is short.
+    let pauses = (0..container.restart_count).map(|it| 60.min((1_i64 << it.min(10)) / 10));
+    let in_a_loop: i64 = pauses.map(|it| it + ENTRY_POINT_SECONDS).sum();
+    // The time of an end that has never come is before 1970.
+    let is_fresh = finished <= Timestamp::UNIX_EPOCH
+        || created.is_some_and(|at| started.as_second() - at.as_second() <= in_a_loop);
+    created.into_iter().chain(is_fresh.then_some(started))
 }
 
 async fn stat(container: &Details, path: &str) -> Result<Option<Stat>, ContainerError> {
@@ -137,6 +148,19 @@ mod tests {
                 expected,
                 "{mtime}"
             );
+        }
+    }
+
+    #[test]
+    fn later_start_only_counts_in_a_crash_loop() {
+        for (restarts, started, count) in
+            [(0, "02:03:00", 1), (1, "02:03:00", 1), (11, "02:03:00", 2)]
+        {
+            let at = format!("2026-11-21T{started}Z");
+            let state = serde_json::json!({ "StartedAt": at, "FinishedAt": at });
+            let answer = serde_json::json!({ "Created": "2026-11-21T02:00:00Z", "RestartCount": restarts, "State": state });
+            let details = serde_json::from_value(answer).unwrap();
+            assert_eq!(starts_without_data(&details).count(), count, "{restarts}");
         }
     }
 

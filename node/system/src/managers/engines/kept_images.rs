@@ -32,6 +32,32 @@ struct Listed {
 #[serde(rename_all = "PascalCase")]
 struct Info {
     docker_root_dir: PathBuf,
+    driver_status: Option<Vec<Vec<String>>>,
+}
+
+impl Info {
+    /// Whether containerd stores the images, as it does by default since Docker 29.
+    fn has_containerd(&self) -> bool {
+        self.driver_status
+            .iter()
+            .flatten()
+            .flatten()
+            .any(|it| it.starts_with("io.containerd.snapshotter"))
+    }
+
+    /// The engine doesn't say whether containerd has a folder of its own, so the fuller disk counts. This call blocks.
+    fn space(&self) -> Result<filesystems::Space, String> {
+        let own = filesystems::space(&self.docker_root_dir).map_err(|it| it.to_string())?;
+        let other = self.has_containerd().then(|| filesystems::space(&folder_of_containerd()).ok());
+        Ok(other.flatten().filter(|it| it.available_bytes < own.available_bytes).unwrap_or(own))
+    }
+}
+
+/// This call blocks.
+fn folder_of_containerd() -> PathBuf {
+    let text = std::fs::read_to_string("/etc/containerd/config.toml").unwrap_or_default();
+    let settings = text.parse::<toml::Table>().unwrap_or_default();
+    settings.get("root").and_then(|it| it.as_str()).unwrap_or("/var/lib/containerd").into()
 }
 
 fn is_ours(name: &str) -> bool {
@@ -110,13 +136,17 @@ async fn update_tags(
         has_name: it.has_name(),
         has_our_tag: it.tags().any(|it| is_ours(it)),
     };
-    let space = space_of_images(engine).await?;
+    let info = engine.json::<Info>("/info").await?.ok_or(ContainerError::NoEngine)?;
+    let has_containerd = info.has_containerd();
+    let space = run_blocking(move || info.space()).await.map_err(|error| error.to_string());
+    let space = space.flatten().map_err(|why| engine.error(why))?;
     let host = ImageHost {
         now: uptime(),
         has_outage: facts.services().ask(|it| it.has_outage(uptime())),
         used_percent: space.used_percent,
         available_bytes: space.available_bytes,
         was_pruned: events::take_prune(),
+        loses_replaced_images: has_containerd,
     };
     let chosen = kept.choose(&Vec::from_iter(all.iter().map(image)), host);
     let containers = listing::all(facts, RECENT).await;
@@ -150,7 +180,9 @@ async fn apply(
                     .split_once('@')
                     .is_some_and(|(_, hash)| !named.iter().any(|it| it.ends_with(hash)))
             };
-            for other in one.foreign_digests().filter(is_unused).chain(ours) {
+            // With containerd, a digest stands for all tags of its repository.
+            let digests = one.foreign_digests().filter(|it| !one.has_name() && is_unused(it));
+            for other in digests.chain(ours) {
                 remove(other).await?;
             }
         } else if let Some(anchor) = anchor {
@@ -175,15 +207,6 @@ async fn add_tag(engine: &Engine, id: &str, name: &str) -> Result<(), ContainerE
     let path = format!("/images/{id}/tag?repo={repository}&tag={tag}");
     let answer = engine.call(Method::POST, &path).await?;
     answer.map(drop).ok_or_else(|| engine.error(format!("the image {id} is gone")))
-}
-
-async fn space_of_images(engine: &Engine) -> Result<filesystems::Space, ContainerError> {
-    let info = engine.json::<Info>("/info").await?.ok_or(ContainerError::NoEngine)?;
-    let space = run_blocking(move || {
-        filesystems::space(&info.docker_root_dir).map_err(|it| it.to_string())
-    });
-    let space = space.await.map_err(|error| error.to_string()).flatten();
-    space.map_err(|why| engine.error(why))
 }
 
 #[cfg(test)]
@@ -220,6 +243,13 @@ mod tests {
         );
         assert_eq!(requests(&["<none>:<none>"], kept(), "hub/shop:1@sha256:77").await, [tag]);
         assert_eq!(requests(&["hearten-undo:hearten-undo-old"], kept(), "").await, [""; 0]);
+    }
+
+    #[tokio::test]
+    async fn image_with_a_name_keeps_its_digest() {
+        let kept = ImageChoice { kept: ["old".to_owned()].into(), ..ImageChoice::default() };
+        let tag = "POST /images/old/tag?repo=hearten-undo&tag=hearten-undo-old";
+        assert_eq!(requests(&["hub/shop:0"], kept, "hub/shop:0").await, [tag]);
     }
 
     #[tokio::test]

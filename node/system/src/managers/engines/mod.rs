@@ -4,6 +4,7 @@
 //! - `events` follows the events of each engine.
 //! - `container` is one container, and `service` translates it for the judge.
 //! - `listing` has all containers, and says which of them need each other. `definition` can create one anew.
+//! - `docker` has the other requests of an undo.
 //! - `injected` has the secrets and settings that Compose has copied into a container.
 //! - `origin` remembers enough to judge a removal, and `kept_images` saves an earlier image from a prune.
 //! - `swarm` lists the services of Swarm.
@@ -13,6 +14,7 @@ pub mod answers;
 mod client;
 mod container;
 pub mod definition;
+pub mod docker;
 mod error;
 mod events;
 pub mod injected;

@@ -1,0 +1,66 @@
+//! The latest edit among the files of a service, and what it means for the logins that the service has known.
+
+use crate::{
+    change::{Change, Host},
+    history::History,
+    service::Service,
+    statements::statement,
+    suspects::earlier,
+    touch::Author,
+    version::{Kind, Subject},
+};
+use protocol_types::time::Timestamp;
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+
+/// Stored on the host as JSON.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Edit {
+    pub at: Timestamp,
+    pub revokes: Revoked,
+}
+
+/// The entries of a list of logins that an edit has removed or changed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Revoked {
+    /// Also for any other file.
+    Nothing,
+    Some,
+    All,
+}
+
+impl Change {
+    fn revokes(&self) -> Revoked {
+        let Some([before, _]) = &self.texts else { return Revoked::Nothing };
+        let is_login = |line: &str| {
+            let entry = line.split_once(':').filter(|(name, secret)| {
+                !name.contains([' ', '\t', '=', '"']) && !secret.starts_with([' ', '/'])
+            });
+            entry.is_some_and(|it| !it.1.is_empty()) || line.starts_with("ssh-")
+        };
+        let lines = || before.lines().filter_map(statement);
+        match self.removed.len() {
+            0 => Revoked::Nothing,
+            _ if !lines().all(is_login) => Revoked::Nothing,
+            removed if removed < lines().count() => Revoked::Some,
+            _ => Revoked::All,
+        }
+    }
+}
+
+impl History {
+    /// `None` if its files are as they were found, or if an undo has written them last.
+    pub fn latest_edit(&self, service: &Service, host: &dyn Host) -> Option<Edit> {
+        let is_own =
+            |path: &str| service.role_of(path).is_some() && !service.written.contains(path);
+        let changed = self.subjects().filter_map(|it| Some((self.changed_at(it)?, it)));
+        let own = changed.filter(|(_, it): &(_, &Subject)| {
+            it.path().is_some_and(is_own)
+                && self.current(it).is_none_or(|it| it.kind != Kind::Folder)
+        });
+        let (at, subject) = own.max()?;
+        let change = self.change_since(subject, earlier(at, Duration::from_millis(1)), host)?;
+        let is_undo = change.author.as_ref().is_some_and(Author::is_hearten);
+        (!is_undo).then(|| Edit { at, revokes: change.revokes() })
+    }
+}
