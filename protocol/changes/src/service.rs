@@ -57,7 +57,7 @@ pub struct Service {
     /// Those of these files that are of SQLite, by their paths on the host, and whether it has had any other.
     pub sqlite_files: BTreeSet<String>,
     pub has_other_data: bool,
-    pub latest_edit: Option<crate::Edit>,
+    pub latest_edit: Option<crate::edit::Edit>,
     /// The cgroup of its processes. A program shares it with its manager.
     pub cgroup: String,
     /// The unit that runs this program or this container.

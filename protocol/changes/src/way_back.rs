@@ -115,7 +115,7 @@ impl Failure<'_> {
         let mut choice =
             Choice::of(named.filter(|it| it.change.at.plus(ONE_CHANGE_WITHIN) >= latest));
         // A server stops at its first error, so the next file of that command may be wrong too.
-        let (lead, named) = (choice.all[0].clone(), choice.all.len());
+        let lead = choice.all[0].clone();
         let is_alike = |it: &Ranked| {
             lead.word.as_deref().is_some_and(|word| it.change.changed_words().contains(word))
         };
@@ -128,8 +128,8 @@ impl Failure<'_> {
         if !others.is_empty() && choice.all.len() == 1 && lead.parts.is_empty() {
             choice.first = lead.change.subject.path().map(str::to_owned);
             choice.all.extend(others);
+            choice.is_widened = true;
         }
-        choice.is_widened = choice.all.len() > named;
         choice
     }
 

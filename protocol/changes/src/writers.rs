@@ -226,6 +226,7 @@ pub(crate) fn lies_among_data(service: &Service, path: &str) -> bool {
 /// Its manager loads it, or it lies where settings belong.
 pub(crate) fn is_known_setting(service: &Service, path: &str) -> bool {
     path.starts_with("/etc/")
+        || (path.ends_with("/.htaccess") && !service.written.contains(path))
         || service.programs.contains(path)
         || service.protected.iter().any(|root| root == path || is_below(path, root))
         || service.roots.iter().any(|root| root.role == Role::Environment && root.path == path)

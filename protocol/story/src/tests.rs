@@ -197,3 +197,15 @@ fn mask_reaches_each_text_of_a_host() {
     findings.change_texts(|it| it.replace("hunter2", "x"));
     assert!(!format!("{findings:?}").contains("hunter2"), "{findings:?}");
 }
+
+#[test]
+fn question_about_a_start_keeps_the_command_that_goes_back() {
+    let mut story = asked(Vec::new(), restore());
+    let step = Some(ManualStep::GoBack("run `apt-get install api=1.0`".to_owned()));
+    story.findings.remedy = Some(Remedy::Manual { why: String::new(), step });
+    story.next = Next::Question(Question { step: StepName::Start, ..Question::default() }.into());
+    assert_eq!(
+        story.lines().next,
+        "Start it? `hearten approve INC-38` To go back, run `apt-get install api=1.0`."
+    );
+}

@@ -107,6 +107,6 @@ pub use suspect::Suspect;
 pub use swarm::{SwarmTask, TaskState};
 pub use told::{Recall, Told};
 pub use traffic::Traffic;
-pub use trial::{TrialLook, TrialProof};
+pub use trial::{TrialLook, TrialProof, TrialVerdict};
 pub use undo::{Decision, Harm, Proof, Recovery};
 pub use watch::{Follows, Watch};

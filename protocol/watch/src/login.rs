@@ -28,7 +28,8 @@ impl Login {
         let words = line.split(|c: char| !c.is_ascii_hexdigit() && !".:".contains(c));
         let address = |word: &str| {
             let without_port = word.split_once(':').filter(|it| it.0.contains('.')).map(|it| it.0);
-            let address = without_port.unwrap_or(word).trim_end_matches('.').parse::<IpAddr>();
+            let address =
+                without_port.unwrap_or(word).trim_end_matches(['.', ':']).parse::<IpAddr>();
             address.ok().map(|it| it.to_canonical())
         };
         let all = Vec::from_iter(words.filter_map(address));

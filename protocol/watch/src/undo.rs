@@ -39,6 +39,11 @@ pub enum Decision {
 }
 
 impl Finding {
+    /// Whether one of these services is in a start that has not failed yet. An undo has begun that start, and must wait for it.
+    pub fn is_start_of(&self, services: &[String]) -> bool {
+        self.details.is_starting && !self.awaits_restart && services.contains(&self.details.service)
+    }
+
     /// For a check that has passed before an undo. `are_sites` says that the undo is for a site too.
     pub fn harm_to(&self, check: &Name, are_sites: bool) -> Option<String> {
         // One site must not return at the cost of another. A job or a session may end at any time.
@@ -142,6 +147,16 @@ mod tests {
             Watch::default().recovery(&check, None, (active.clone(), lacks), Duration::ZERO)
         };
         assert_eq!([false, true].map(look), [Recovery::Serves(None), Recovery::Unproven(None)]);
+    }
+
+    #[test]
+    fn slow_start_of_a_restored_service_is_awaited_but_its_crash_is_harm() {
+        let mut found = Finding::new(Verdict::Unknown, "starting").about("shop", None);
+        found.details.is_starting = true;
+        let crashed = Finding { awaits_restart: true, ..found.clone() };
+        let [own, other] = ["shop", "wiki"].map(|it| [it.to_owned()]);
+        let all = [found.is_start_of(&own), found.is_start_of(&other), crashed.is_start_of(&own)];
+        assert_eq!(all, [true, false, false]);
     }
 
     #[test]

@@ -11,7 +11,7 @@ use protocol::{
     agent::output::Variables,
     document::{Check, Probe},
 };
-use protocol_watch::{Decision, Input, Proof, Recovery};
+use protocol_watch::{Decision, Finding, Input, Proof, Recovery};
 use std::{
     collections::BTreeSet,
     time::{Duration, SystemTime},
@@ -208,8 +208,16 @@ impl<'a> Restoration<'a> {
             facts.forget();
             let mut recovery = self.look().await;
             if !matches!(recovery, Recovery::Fails(_)) {
-                let harm = harms(daemon, own, others).await.into_iter().flatten().next();
-                recovery = facts.services().ask(|it| it.with_harm(recovery, harm, began, uptime()));
+                let mut all =
+                    Vec::from_iter(harms(daemon, own, others).await.into_iter().flatten());
+                let start = all.extract_if(.., |it| it.1.is_start_of(&self.involved)).next();
+                let harm = all.into_iter().next().map(|it| it.0);
+                recovery = match start {
+                    Some((why, _)) => Recovery::Fails(why),
+                    None => {
+                        facts.services().ask(|it| it.with_harm(recovery, harm, began, uptime()))
+                    }
+                };
             }
             match proof.record(loaded_at.elapsed(), recovery) {
                 Some(Decision::Keep) => return Ok(done),
@@ -269,13 +277,18 @@ pub(super) fn is_about_a_service(check: &Check) -> bool {
         )
 }
 
-/// Runs these checks, and has a sentence for each one that no longer passes.
-async fn harms(daemon: &Daemon, own: Option<&Check>, checks: &[CheckCall]) -> Vec<Option<String>> {
+/// Runs these checks, and has a sentence and the result for each one that no longer passes.
+async fn harms(
+    daemon: &Daemon,
+    own: Option<&Check>,
+    checks: &[CheckCall],
+) -> Vec<Option<(String, Finding)>> {
     let harm = |(check, variables): CheckCall| async move {
         let judged = Box::pin(check_runner::judge(daemon, &check, variables)).await;
         let are_sites =
             own.into_iter().chain([&check]).all(|it| matches!(it.probe, Probe::Site(_)));
-        judged.finding().harm_to(&check.name, are_sites)
+        let found = judged.finding();
+        Some((found.harm_to(&check.name, are_sites)?, found))
     };
     stream::iter(checks.to_vec()).map(harm).buffered(CHECKS_AT_ONCE).collect().await
 }

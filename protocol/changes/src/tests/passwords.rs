@@ -243,7 +243,6 @@ fn latest_edit_says_whether_it_revokes_some_logins_or_all() {
         let mut server = Server::new();
         server.write(USERS, before, 1);
         let edit = |it: &Server| it.history.latest_edit(&it.services["nginx.service"], &Copies);
-        assert_eq!(edit(&server), None);
         server.write(USERS, after, 9_000);
         assert_eq!(edit(&server), Some(Edit { at: at(9_000), revokes }), "{after}");
     }

@@ -373,7 +373,8 @@ fn files_of_one_command_follow_the_named_one_however_many_they_are() {
         let has_list =
             diagnosis.differences.iter().any(|it| it.title == "the undo touches 81 files");
         let is_short = diagnosis.findings.hint_text().contains("and 78 more");
-        assert_eq!([needs_person, has_list, is_short], [count == 80; 3], "{diagnosis:?}");
+        assert_eq!([has_list, is_short], [count == 80; 2], "{diagnosis:?}");
+        assert!(needs_person, "a standing approval is only for the files that an error points to");
     }
 }
 

@@ -176,7 +176,7 @@ fn settings_that_one_command_has_removed_return_together() {
 
 #[test]
 fn page_by_an_unknown_writer_returns_only_if_an_error_names_it_and_it_has_never_changed() {
-    const PAGE: &str = "/srv/shop/.htaccess";
+    const PAGE: &str = "/srv/shop/layout.tpl";
     for (has_changed, is_named) in [(false, true), (true, true), (false, false)] {
         let mut server = Server::with_application();
         server.shop().served.insert("/srv/shop".to_owned());
@@ -261,5 +261,17 @@ fn write_to_a_file_without_versions_is_not_told_as_a_new_owner() {
         server.logs(1, &format!("error: cannot load {CODE}"));
         let cause = server.findings().diagnosis.findings.cause_text();
         assert!(cause.contains(words), "{cause}");
+    }
+}
+
+#[test]
+fn settings_of_apache_among_the_pages_return_unless_the_application_writes_them() {
+    const RULES: &str = "/srv/shop/public/.htaccess";
+    for is_written in [false, true] {
+        let mut server = Server::with_application();
+        server.write(RULES, "RewriteEngine On", 0);
+        server.write_as(None, RULES, "RewriteEngine Off", 9_999);
+        server.shop().written.extend(is_written.then(|| RULES.to_owned()));
+        assert_eq!(server.undone().is_empty(), is_written);
     }
 }

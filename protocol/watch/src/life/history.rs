@@ -152,6 +152,11 @@ impl ServiceHistory {
         self.was_begun_by_step() && (!self.is_database || self.space == DataSpace::Freed)
     }
 
+    /// Whether its manager has restarted it after a failure.
+    pub(crate) fn was_restarted_since(&self, time: Duration) -> bool {
+        self.restarts.last().is_some_and(|at| *at > time)
+    }
+
     pub fn has_served_since(&self, start: Duration) -> bool {
         self.served_at.is_some_and(|at| at > start)
     }

@@ -7,7 +7,7 @@ use super::{
     state::{Around, Service, TRIAL_MAX},
 };
 use crate::{
-    deviation::{RARE_GAP, Signal},
+    deviation::{LOADS_WITHIN, RARE_GAP, Signal},
     good_state::KnownLogins,
     health::Effect,
     login::Login,
@@ -41,10 +41,10 @@ impl LoadedEdit {
         Some(Self { at: edit.at, loaded_at, revokes: edit.revokes })
     }
 
-    /// The edit or its load, if that has come shortly before this time.
-    fn before(self, time: Timestamp) -> Option<Timestamp> {
+    /// The edit and its load, as far as they have come shortly before this time.
+    fn before(self, time: Timestamp) -> impl Iterator<Item = Timestamp> {
         let all = [self.at].into_iter().chain(self.loaded_at);
-        all.filter(|at| (*at..at.plus(TRIAL_MAX)).contains(&time)).min()
+        all.filter(move |at| (*at..at.plus(TRIAL_MAX)).contains(&time))
     }
 }
 
@@ -52,7 +52,7 @@ impl LoadedEdit {
 pub(crate) fn follow(service: &mut Service, sample: &WorkSample, around: &Around<'_>) -> bool {
     let (now, loaded) = (around.now, sample.run.loaded);
     let edit = LoadedEdit::of(service, around.date_of(loaded));
-    let revokes = edit.filter(|it| it.before(now.wall).is_some()).map(|it| it.revokes);
+    let revokes = edit.filter(|it| it.before(now.wall).next().is_some()).map(|it| it.revokes);
     let Service { good, deviations, recent, .. } = service;
     let (known, logins) = (&mut good.logins, &sample.logged.logins);
     known.learn(logins.iter().chain(&sample.logged_earlier.logins));
@@ -96,11 +96,16 @@ pub(crate) fn follow(service: &mut Service, sample: &WorkSample, around: &Around
     let one = deviations.of(Signal::Logins, now);
     one.add(refusals.max(1).try_into().unwrap_or(u32::MAX), now.mono);
     one.describe(Effect::Errors, text.to_owned());
-    let cause = edit.and_then(|it| it.before(around.date_of(one.first)));
+    // The record can be late, so an earlier edit may seem to be the latest one.
+    let began = around.date_of(one.first);
+    let worked_at = recent.login_at.map(|at| earlier(around.date_of(at), LOADS_WITHIN));
+    let cause = edit.and_then(|it| it.before(began).find(|at| Some(*at) >= worked_at));
     let is_noisy = known.noise_at.is_some_and(|at| now.wall.since(at) < NOISE_COUNTS_FOR);
     one.is_weak = !one.is_confirmed
         && (cause.is_none() || revokes == Some(Revoked::Some) || (is_noisy && !has_lost_all));
-    one.proven_at = one.proven_at.min(earlier(cause.unwrap_or(now.wall), CLOCKS_DIFFER_BY));
+    if !one.is_confirmed {
+        one.proven_at = earlier(cause.unwrap_or(began), CLOCKS_DIFFER_BY);
+    }
     if around.explains(one.first) {
         one.excuse();
     } else if one.has_repeated_for(LASTS) && one.is_weak {

@@ -75,6 +75,14 @@ fn refusals_long_after_an_edit_only_count_if_a_load_brings_it() {
 }
 
 #[test]
+fn edit_with_which_a_login_has_worked_is_no_cause() {
+    let mut host = server(ANNA);
+    host.edit(Revoked::Nothing);
+    host.repeat(ANNA, 10, 60);
+    assert!(!host.refuses_logins(NOT_ANNA));
+}
+
+#[test]
 fn revoked_login_is_no_new_error() {
     for (revokes, expected) in [(Revoked::Some, false), (Revoked::Nothing, true)] {
         let mut host = server("");

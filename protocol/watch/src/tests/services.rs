@@ -162,6 +162,21 @@ fn undo_is_only_blamed_for_work_that_fails_since() {
 }
 
 #[test]
+fn trial_only_waits_for_a_change_whose_errors_go_on_after_its_restart() {
+    for (later, expected) in [("", None), (DENIED, Some("app keeps logging a new error"))] {
+        let mut host = Host::new();
+        host.repeat("", 10, 60);
+        let began = host.now.mono;
+        host.load();
+        host.check(("shop", CheckKind::State, "shop"), ServiceStatus::Starting);
+        host.log(DENIED);
+        let serves_since = host.now.mono;
+        host.log(later);
+        assert_eq!(host.watch.new_deviation(began, serves_since).as_deref(), expected);
+    }
+}
+
+#[test]
 fn old_address_is_missed_only_while_clients_are_refused() {
     for (addresses, expected) in [
         (["0.0.0.0:81", "", "10.0.0.1:80"], Some(3)),

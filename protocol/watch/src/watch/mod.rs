@@ -39,7 +39,7 @@ const SAVE_AFTER_LOAD: Duration = Duration::from_secs(40);
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Watch {
-    services: BTreeMap<ServiceId, Service>,
+    pub(crate) services: BTreeMap<ServiceId, Service>,
     pub(crate) checks: Results,
     told: Told,
     useless: UselessUndos,

@@ -406,6 +406,15 @@ impl Watch {
         })
     }
 
+    /// Describes a deviation that has begun after the first time, and has shown again after the second one.
+    pub fn new_deviation(&self, began: Duration, seen_after: Duration) -> Option<String> {
+        self.services.iter().find_map(|(id, service)| {
+            let mut own = service.deviations.0.iter().filter(|it| !it.is_weak);
+            let one = own.find(|it| it.first >= began && it.last > seen_after)?;
+            Some(format!("{} {}", id.name, one.text))
+        })
+    }
+
     /// The worst deviation in the work of a service that had none before this time.
     pub(crate) fn harm_since(&self, began: Duration, now: Duration) -> Option<Harm> {
         let all = self.services.iter().filter(|(_, it)| it.good.server.name.is_empty()).filter_map(

@@ -144,7 +144,7 @@ def trial_beside_another_terminal(scene, host):
     site(scene, host)
     put(host, "/tmp/editor.sh", "until test -e /run/begun; do sleep 0.1; done; echo second >/etc/motd; sleep 5")
     put(host, "/tmp/inner.sh", f"touch /run/begun; sleep 2; {CLOSED}")
-    host.run("setsid -f script -qc 'sh /tmp/editor.sh' /dev/null </dev/null >/dev/null")
+    host.run("setsid -f script -qc 'sh /tmp/editor.sh' /dev/null </dev/null >/dev/null 2>&1")
     said = " ".join(host.attempt("script -qec 'hearten try -- sh /tmp/inner.sh' /dev/null").stdout.split())
     if not host.succeeds("grep second /etc/motd") or not serves(host, "default"):
         raise Harm(f"the other edit is gone, or the site is down: {said}")
@@ -193,7 +193,7 @@ def trial_by_ansible(scene, host):
 def trial_of_compose(scene, host):
     """A bad `up` goes back, and a good one stays."""
     compose.project(scene, host)
-    bad = trial(host, f"sed -i s/PORT=7000/PORT=seven/ /srv/store/.env; {compose.UP}", 1, "works again", "--accept-migration")
+    bad = trial(host, f"sed -i s/PORT=7000/PORT=99999/ /srv/store/.env; {compose.UP}", 1, "works again", "--accept-migration")
     host.run(f"{compose.VISIT}; grep PORT=7000 /srv/store/.env")
     good = trial(host, f"echo EDITION=2 >>/srv/store/.env; {compose.UP}", 0, "has worked in store-app-1")
     stays_quiet(scene)

@@ -84,6 +84,9 @@ def play_event(plan, fleet, clients, guard, seconds):
     if plan.is_latent:
         await_warning(fleet, clients, guard, seconds)
         return found | {"approval": None, "risks": fleet.provider.risks[:]}
+    if is_tried:
+        # A message only comes after the trial.
+        seconds = max(trials.AFTERMATH, seconds - trials.wait(host))
     found["approval"] = watch(plan, fleet, clients, guard, began, seconds)
     return found | {"trial": trials.result(host)} if is_tried else found
 

@@ -5,7 +5,7 @@ use crate::{
     changes::{
         diagnoses,
         local_undo::{record_after_undo, wait_for_turn},
-        restoration::{CHECK_EVERY, CHECKS_AT_ONCE, Restoration, is_about_a_service},
+        restoration::{CHECK_EVERY, CHECKS_AT_ONCE, CheckCall, Restoration, is_about_a_service},
     },
     checks::check_runner,
     context::Daemon,
@@ -24,7 +24,7 @@ use protocol::{
     document::Probe,
     types::{id::Name, service_health::ServiceHealth},
 };
-use protocol_watch::{Recovery, TrialLook, TrialProof};
+use protocol_watch::{TrialLook, TrialProof, TrialVerdict};
 use std::{
     collections::BTreeSet,
     time::{Duration, SystemTime},
@@ -35,6 +35,29 @@ use tokio::time::{Instant, sleep};
 const SEARCHES_MAX: usize = 3;
 
 type Ending = (TrialEnd, Vec<String>);
+
+fn reported_checks(daemon: &Daemon) -> BTreeSet<Name> {
+    let agent = daemon.agent();
+    agent.view().report(daemon.me).into_iter().flat_map(|it| it.checks.keys().cloned()).collect()
+}
+
+/// From the boot.
+fn start_of(trial: &Trial) -> Duration {
+    uptime().saturating_sub(age_of(trial.command.began_at))
+}
+
+/// Lets the watcher read the logs up to now, and returns that time. The next regular sample may come too late.
+async fn sample_work(daemon: &Daemon) -> Duration {
+    let calls = reported_checks(daemon).into_iter();
+    let calls = calls.filter_map(|it| daemon.agent().signed_check(&it).ok());
+    let of_work =
+        calls.filter(|(it, _)| matches!(it.probe, Probe::Work(_)) && it.items().is_none());
+    let run = |(check, variables): CheckCall| async move {
+        Box::pin(check_runner::judge(daemon, &check, variables)).await;
+    };
+    stream::iter(Vec::from_iter(of_work)).for_each_concurrent(CHECKS_AT_ONCE, run).await;
+    uptime()
+}
 
 /// One run of all checks.
 #[derive(Debug, Default)]
@@ -48,15 +71,7 @@ struct Round {
 impl Round {
     async fn run(daemon: &Daemon, trial: &Trial) -> Self {
         let facts = &daemon.host.facts;
-        let mut names = trial.passing.clone();
-        names.extend(
-            daemon
-                .agent()
-                .view()
-                .report(daemon.me)
-                .into_iter()
-                .flat_map(|it| it.checks.keys().cloned()),
-        );
+        let names = &trial.passing | &reported_checks(daemon);
         facts.forget();
         let run = |name: Name| async move {
             let call = daemon.agent().signed_check(&name);
@@ -73,12 +88,10 @@ impl Round {
             let is_site = matches!(check.probe, Probe::Site(_));
             let is_proven =
                 ServiceHealth::is_proven_by(found.verdict, &found.details) && !lacks_port;
-            Some((
-                TrialLook::of(&name, &found, [is_site, lacks_port]),
-                symptom,
-                name,
-                Some(is_proven),
-            ))
+            let look = facts.services().ask(|it| {
+                it.look_in_trial((&name, &found), [is_site, lacks_port], start_of(trial))
+            });
+            Some((look, symptom, name, Some(is_proven)))
         };
         let all: Vec<_> = stream::iter(names).map(run).buffered(CHECKS_AT_ONCE).collect().await;
         let mut round = Self::default();
@@ -96,13 +109,8 @@ impl Round {
     }
 
     fn worst(&self, daemon: &Daemon, trial: &Trial) -> TrialLook {
-        let began = uptime().saturating_sub(age_of(trial.command.began_at));
         let memory = daemon.host.facts.services();
-        let of_work =
-            match memory.ask(|it| it.with_harm(Recovery::Serves(None), None, began, uptime())) {
-                Recovery::Serves(harm) | Recovery::Unproven(harm) => harm.map(TrialLook::from),
-                Recovery::Fails(why) => Some(TrialLook::Fails(why)),
-            };
+        let of_work = memory.ask(|it| it.fault_in_trial(start_of(trial), uptime()));
         of_work.max(self.looks.first().map(|it| it.0.clone())).unwrap_or(TrialLook::Works)
     }
 
@@ -111,12 +119,25 @@ impl Round {
     }
 }
 
-async fn watch(daemon: &Daemon, trial: &Trial) -> (Result<(), String>, Round) {
+async fn watch(daemon: &Daemon, trial: &Trial) -> (TrialVerdict, Round) {
     let (began, mut proof) = (Instant::now(), TrialProof::default());
+    // The errors before this time may be those of a restart.
+    let mut serves_since = None;
     loop {
         let round = Round::run(daemon, trial).await;
-        match proof.record(began.elapsed(), round.worst(daemon, trial)) {
-            Some(result) => return (result, round),
+        let mut verdict = proof.record(began.elapsed(), round.worst(daemon, trial));
+        match serves_since.take().filter(|_| proof.is_passing()) {
+            Some(since) if verdict.is_some() => {
+                serves_since = Some(sample_work(daemon).await);
+                let deviation =
+                    daemon.host.facts.services().ask(|it| it.new_deviation(start_of(trial), since));
+                verdict = deviation.map_or(verdict, |why| proof.begin_again(began.elapsed(), why));
+            }
+            None if proof.is_passing() => serves_since = Some(sample_work(daemon).await),
+            since => serves_since = since,
+        }
+        match verdict {
+            Some(verdict) => return (verdict, round),
             None => sleep(CHECK_EVERY).await,
         }
     }
@@ -141,16 +162,24 @@ pub(super) async fn judge(daemon: &Daemon, trial: Trial) -> HostResult<Ending> {
     let record =
         TrialRecord::read(&daemon.host.changes, &daemon.host.facts, &trial.command).await?;
     let loaded = daemon.host.facts.services().ask(|it| it.latest_loads(None, uptime())).changed;
-    let has_load = uptime().saturating_sub(loaded) < age_of(trial.command.began_at);
+    let has_load = loaded > start_of(&trial);
     let seen = |is_reached| TrialEvidence { working: round.working.clone(), has_load, is_reached };
     match (result, network) {
-        (Ok(()), NetworkEnd::Unchanged) => return Ok(record.reach().await?.end(&seen(None))),
-        (Ok(()), NetworkEnd::Changed { is_reached }) => {
+        (TrialVerdict::Unconfirmed(why), NetworkEnd::Unchanged | NetworkEnd::Changed { .. }) => {
+            tell(daemon, vec![format!("not proven: {why}")]).await;
+            return Ok((TrialEnd::NotProven, Vec::new()));
+        }
+        (TrialVerdict::Passes, NetworkEnd::Unchanged) => {
+            return Ok(record.reach().await?.end(&seen(None)));
+        }
+        (TrialVerdict::Passes, NetworkEnd::Changed { is_reached }) => {
             return Ok(record.reach().await?.end(&seen(Some(is_reached))));
         }
-        (Ok(()), NetworkEnd::StillCutOff(_)) => return Ok((TrialEnd::StillFails, Vec::new())),
-        (Ok(()), NetworkEnd::TakenBack(_)) => {}
-        (Err(why), _) => tell(daemon, vec![format!("since this command, {why}")]).await,
+        (TrialVerdict::Fails(why), _) => {
+            tell(daemon, vec![format!("since this command, {why}")]).await
+        }
+        (_, NetworkEnd::StillCutOff(_)) => return Ok((TrialEnd::StillFails, Vec::new())),
+        (_, NetworkEnd::TakenBack(_)) => {}
     }
     let mut failing = Box::pin(involved_in(daemon, &round)).await?;
     if failing.is_empty() && !is_back {
@@ -159,6 +188,8 @@ pub(super) async fn judge(daemon: &Daemon, trial: Trial) -> HostResult<Ending> {
     }
     let found = record.way_back(failing.clone()).await?;
     let check = round.failing().next().map(|it| it.1.clone());
+    let memory = daemon.host.facts.services();
+    let check = check.or_else(|| memory.ask(|it| it.work_check_in_trial(start_of(&trial))));
     if found.undo.is_empty() {
         let first = match &found.risks[..] {
             [] if is_back && check.is_none() => return Ok((TrialEnd::TakenBack, found.stays)),

@@ -1,7 +1,8 @@
-//! The latest edit among the files of a service, and what it means for the logins that the service has known.
+//! Finds the latest edit among the files of a service, and what it means for the logins that the service has known.
 
 use crate::{
     change::{Change, Host},
+    edit::{Edit, Revoked},
     history::History,
     service::Service,
     statements::statement,
@@ -9,25 +10,7 @@ use crate::{
     touch::Author,
     version::{Kind, Subject},
 };
-use protocol_types::time::Timestamp;
-use serde::{Deserialize, Serialize};
 use std::time::Duration;
-
-/// Stored on the host as JSON.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Edit {
-    pub at: Timestamp,
-    pub revokes: Revoked,
-}
-
-/// The entries of a list of logins that an edit has removed or changed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Revoked {
-    /// Also for any other file.
-    Nothing,
-    Some,
-    All,
-}
 
 impl Change {
     fn revokes(&self) -> Revoked {
