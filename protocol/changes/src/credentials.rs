@@ -2,6 +2,7 @@
 
 use crate::{
     change::{Change, Host},
+    edit::Revoked,
     naming::words,
     redaction::{Privacy, is_sensitive},
     statements::statement,
@@ -87,9 +88,27 @@ impl Change {
         !self.removed.is_empty() && self.removed.iter().all(is_entry)
     }
 
+    /// For a file whose lines are all `NAME:SECRET` or keys of SSH.
+    pub(crate) fn revoked_logins(&self) -> Revoked {
+        let Some([before, _]) = &self.texts else { return Revoked::Nothing };
+        let is_login = |line: &str| {
+            let entry = line.split_once(':').filter(|(name, secret)| {
+                !name.contains([' ', '\t', '=', '"']) && !secret.starts_with([' ', '/'])
+            });
+            entry.is_some_and(|it| !it.1.is_empty()) || line.starts_with("ssh-")
+        };
+        let lines = || before.lines().filter_map(statement);
+        match self.removed.len() {
+            0 => Revoked::Nothing,
+            _ if !lines().all(is_login) => Revoked::Nothing,
+            removed if removed < lines().count() => Revoked::Some,
+            _ => Revoked::All,
+        }
+    }
+
     /// `is_named` says that an error has a word of the changed lines.
     pub(crate) fn may_touch_credentials(&self, is_named: bool, host: &dyn Host) -> bool {
-        if self.is_of_secrets(host) {
+        if self.is_of_secrets(host) || self.revoked_logins() != Revoked::Nothing {
             return true;
         }
         let Some(texts) = &self.texts else { return false };

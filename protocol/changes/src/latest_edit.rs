@@ -1,35 +1,15 @@
 //! Finds the latest edit among the files of a service, and what it means for the logins that the service has known.
 
 use crate::{
-    change::{Change, Host},
-    edit::{Edit, Revoked},
+    change::Host,
+    edit::Edit,
     history::History,
     service::Service,
-    statements::statement,
     suspects::earlier,
     touch::Author,
     version::{Kind, Subject},
 };
 use std::time::Duration;
-
-impl Change {
-    fn revokes(&self) -> Revoked {
-        let Some([before, _]) = &self.texts else { return Revoked::Nothing };
-        let is_login = |line: &str| {
-            let entry = line.split_once(':').filter(|(name, secret)| {
-                !name.contains([' ', '\t', '=', '"']) && !secret.starts_with([' ', '/'])
-            });
-            entry.is_some_and(|it| !it.1.is_empty()) || line.starts_with("ssh-")
-        };
-        let lines = || before.lines().filter_map(statement);
-        match self.removed.len() {
-            0 => Revoked::Nothing,
-            _ if !lines().all(is_login) => Revoked::Nothing,
-            removed if removed < lines().count() => Revoked::Some,
-            _ => Revoked::All,
-        }
-    }
-}
 
 impl History {
     /// `None` if its files are as they were found, or if an undo has written them last.
@@ -44,6 +24,6 @@ impl History {
         let (at, subject) = own.max()?;
         let change = self.change_since(subject, earlier(at, Duration::from_millis(1)), host)?;
         let is_undo = change.author.as_ref().is_some_and(Author::is_hearten);
-        (!is_undo).then(|| Edit { at, revokes: change.revokes() })
+        (!is_undo).then(|| Edit { at, revokes: change.revoked_logins() })
     }
 }

@@ -247,3 +247,12 @@ fn latest_edit_says_whether_it_revokes_some_logins_or_all() {
         assert_eq!(edit(&server), Some(Edit { at: at(9_000), revokes }), "{after}");
     }
 }
+
+#[test]
+fn renamed_login_only_returns_with_a_warning() {
+    let mut server = Server::new();
+    server.write("/etc/nginx/users", "anna:{PLAIN}fig-tree", 0);
+    server.write("/etc/nginx/users", "ana:{PLAIN}fig-tree", 9_999);
+    server.involved[0].loaded_at = at(10_001);
+    assert!(server.warns_of_password());
+}
