@@ -84,9 +84,9 @@ impl KeptImages {
         if !self.has_room(all, host) {
             return ImageChoice { kept: BTreeSet::new(), deleted: self.spared.clone() };
         }
-        let nameless = || all.iter().filter(|it| !it.has_name);
+        let at_risk = || all.iter().filter(|it| !it.has_name || host.loses_replaced_images);
         let mut unused =
-            Vec::from_iter(nameless().filter_map(|it| Some((self.unused_since.get(&it.id)?, it))));
+            Vec::from_iter(at_risk().filter_map(|it| Some((self.unused_since.get(&it.id)?, it))));
         // During an outage, the oldest one is most likely the good one.
         unused.sort_by_key(|(at, _)| **at);
         if !host.has_outage {
@@ -97,8 +97,7 @@ impl KeptImages {
             .into_iter()
             .map(|(_, it)| it)
             .filter(|it| room.checked_sub(it.bytes).map(|left| room = left).is_some());
-        let used = all.iter().filter(|it| self.in_use.contains(&it.id));
-        let used = used.filter(|it| !it.has_name || host.loses_replaced_images);
+        let used = at_risk().filter(|it| self.in_use.contains(&it.id));
         let kept = fitting.chain(used).map(|it| it.id.clone()).collect();
         ImageChoice { kept, deleted: BTreeSet::new() }
     }
@@ -153,6 +152,8 @@ mod tests {
         let (mut kept, all) = after_deploy(false);
         let host = ImageHost { loses_replaced_images: true, ..ROOMY };
         assert_eq!(Vec::from_iter(kept.choose(&all, host).kept), ["new", "old"]);
+        kept.record_use(BTreeSet::new(), Duration::ZERO);
+        assert!(kept.choose(&all, host).kept.contains("new"), "a build may follow a `down`");
         assert!(kept.choose(&all, ImageHost { available_bytes: 220, ..host }).kept.is_empty());
     }
 
