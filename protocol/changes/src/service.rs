@@ -54,7 +54,7 @@ pub struct Service {
     pub written: BTreeSet<String>,
     /// Whether it has had files open for writing that are no logs, as a database has.
     pub keeps_data: bool,
-    /// Those of these files that are of SQLite, by their paths on the host, and whether it has had any other.
+    /// The paths of its SQLite files on the host, and whether it has had other data open.
     pub sqlite_files: BTreeSet<String>,
     pub has_other_data: bool,
     pub latest_edit: Option<crate::edit::Edit>,

@@ -25,7 +25,7 @@ impl TrialEnd {
     }
 }
 
-/// What the host has seen since the command, while nothing has failed.
+/// The evidence for a trial in which nothing has failed.
 #[derive(Debug, Clone, Default)]
 pub struct TrialEvidence {
     /// The services of which a check passes.

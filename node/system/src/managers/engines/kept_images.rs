@@ -45,7 +45,7 @@ impl Info {
             .any(|it| it.starts_with("io.containerd.snapshotter"))
     }
 
-    /// The engine doesn't say whether containerd has a folder of its own, so the fuller disk counts. This call blocks.
+    /// containerd may keep the images on another disk than Docker. Returns the one with less free space. This call blocks.
     fn space(&self) -> Result<filesystems::Space, String> {
         let own = filesystems::space(&self.docker_root_dir).map_err(|it| it.to_string())?;
         let other = self.has_containerd().then(|| filesystems::space(&folder_of_containerd()).ok());
