@@ -9,6 +9,9 @@ use std::{
 /// A port counts after it was open for this long.
 const LASTING: Duration = Duration::from_secs(25);
 
+/// For this long, the change that has added a standard port may be taken back.
+const ADDED_FOR: Duration = Duration::from_hours(24);
+
 /// Linux chooses random ports from here on.
 pub(crate) const EPHEMERAL: u16 = 32_768;
 
@@ -24,6 +27,9 @@ pub struct KnownPorts {
     /// These have replaced another port. That may have been a typo, so they may move again, whatever their number.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     moved: BTreeSet<u16>,
+    /// A new configuration has added these standard ports to the others, at this time.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    added: BTreeMap<u16, Duration>,
     #[serde(skip)]
     new: BTreeMap<u16, Duration>,
 }
@@ -34,7 +40,7 @@ impl KnownPorts {
     }
 
     /// Returns the ports that are missing. A new configuration may move or drop an unusual port, as long
-    /// as one is left.
+    /// as one is left. It may also drop a standard one that another has added lately, but not move it.
     pub fn record(
         &mut self,
         open: &BTreeSet<u16>,
@@ -42,7 +48,12 @@ impl KnownPorts {
         now: Duration,
     ) -> Vec<u16> {
         if loaded != self.loaded && open.iter().any(|port| *port < EPHEMERAL) {
-            let is_fixed = |port: &u16| *port < UNPRIVILEGED && !self.moved.contains(port);
+            self.added.retain(|_, at| (*at..*at + ADDED_FOR).contains(&now));
+            let only_drops = open.range(..EPHEMERAL).all(|port| self.lasting.contains(port));
+            let may_go = |port: &u16| {
+                self.moved.contains(port) || (only_drops && self.added.contains_key(port))
+            };
+            let is_fixed = |port: &u16| *port < UNPRIVILEGED && !may_go(port);
             let kept = self.lasting.iter().filter(|port| is_fixed(port) || open.contains(port));
             let kept: BTreeSet<u16> = kept.copied().collect();
             // A typo can also replace a port that is too young to count.
@@ -50,7 +61,12 @@ impl KnownPorts {
                 || self.moved.iter().chain(self.new.keys()).any(|port| !open.contains(port));
             self.moved.retain(|port| open.contains(port));
             let added = open.difference(&kept).filter(|port| !self.new.contains_key(port));
-            self.moved.extend(added.filter(|port| has_moved && **port < UNPRIVILEGED));
+            let added = added.filter(|port| **port < UNPRIVILEGED);
+            if has_moved {
+                self.moved.extend(added);
+            } else if !kept.is_empty() {
+                self.added.extend(added.map(|port| (*port, now)));
+            }
             self.lasting = kept;
         }
         self.new.retain(|port, _| open.contains(port));
@@ -104,6 +120,22 @@ mod tests {
         };
         assert!(after_typo(&[443, 8000]).is_empty() && after_typo(&[443, 8080]).is_empty());
         assert_eq!([after_typo(&[8000]), after_typo(&[])], [vec![443], vec![443, 800]]);
+    }
+
+    #[test]
+    fn added_port_may_be_taken_back_for_a_day_but_not_moved_or_lost() {
+        let after_addition = |open: &[u16], loaded: u64, now: u64| {
+            let mut ports = known(&[80]);
+            assert!(
+                [60, 600].iter().all(|now| record(&mut ports, &[80, 443], 50, *now).is_empty())
+            );
+            record(&mut ports, open, loaded, now)
+        };
+        assert!(after_addition(&[80], 650, 700).is_empty());
+        assert_eq!(after_addition(&[80], 50, 700), [443]);
+        assert_eq!(after_addition(&[80, 444], 650, 700), [443]);
+        assert_eq!(after_addition(&[80], 90_000, 90_010), [443]);
+        assert_eq!(after_addition(&[443], 650, 700), [80]);
     }
 
     #[test]

@@ -270,8 +270,7 @@ mod tests {
         let mut roles = KnownRoles::default();
         watch(&mut roles, "a b", "1", 100);
         let fault = watch(&mut roles, "a", "1", 200);
-        let mut roles =
-            protocol_types::codec::decode(&protocol_types::codec::encode(&roles)).unwrap();
+        let mut roles = serde_json::from_str(&serde_json::to_string(&roles).unwrap()).unwrap();
         assert!(fault.is_some() && watch(&mut roles, "a@", "2", 300) == fault);
         assert_eq!(watch(&mut roles, "a b", "3", 400), None);
     }
