@@ -245,6 +245,11 @@ fn latest_edit_says_whether_it_revokes_some_logins_or_all() {
         let edit = |it: &Server| it.history.latest_edit(&it.services["nginx.service"], &Copies);
         server.write(USERS, after, 9_000);
         assert_eq!(edit(&server), Some(Edit { at: at(9_000), revokes }), "{after}");
+        for (second, lasts) in [(9_002, revokes == Revoked::All), (9_900, false)] {
+            server.write(MAIN, &format!("limit {second};"), second);
+            let revokes = if lasts { Revoked::All } else { Revoked::Nothing };
+            assert_eq!(edit(&server), Some(Edit { at: at(second), revokes }), "{after}");
+        }
     }
 }
 
