@@ -140,13 +140,13 @@ async fn begin(
         state.trials.lock().open = None;
         return Err(unrecorded(error.to_string()));
     }
-    pause(daemon, PAUSE_LASTS, true).await;
+    pause(daemon, PAUSE_LASTS).await;
     state.has_begun.notify_one();
     sleep(CLOCK_TICK).await;
     Ok(began_at)
 }
 
-async fn pause(daemon: &Daemon, lasts: Duration, is_quiet: bool) {
+async fn pause(daemon: &Daemon, lasts: Duration) {
     let change = PauseChange {
         pause: Pause {
             source: PauseSource::Manual,
@@ -154,7 +154,7 @@ async fn pause(daemon: &Daemon, lasts: Duration, is_quiet: bool) {
             reason: REASON.to_owned(),
             except: None,
         },
-        is_quiet: is_quiet && !daemon.agent().ledger().format().is_outdated(),
+        is_quiet: !daemon.agent().ledger().format().is_outdated(),
         caller: PauseCaller { ancestors: vec![HOLDER], has_terminal: false },
         ends_all: false,
     };
@@ -190,7 +190,7 @@ async fn carry_out(daemon: &Daemon, trial: Trial) {
             )
             .await;
             update_open(daemon, |it| it.seen_at = wall_clock()).await;
-            pause(daemon, PAUSE_LASTS, true).await;
+            pause(daemon, PAUSE_LASTS).await;
         }
     };
     let absence = wall_clock().since(trial.seen_at);
@@ -203,8 +203,8 @@ async fn carry_out(daemon: &Daemon, trial: Trial) {
                 ended = Box::pin(after_command(daemon)) => ended,
             }
         };
-    // An end of this pause could hit that of a person, so it only gets short. A failure that lasts is reported at once.
-    pause(daemon, Duration::from_secs(1), end != TrialEnd::StillFails).await;
+    // An end of this pause could hit that of a person, so it only gets short.
+    pause(daemon, Duration::from_secs(1)).await;
     update(daemon, |all| {
         let lines = all.open.take().into_iter().flat_map(|it| it.lines).chain(lines).collect();
         tracing::info!(?end, ?lines, "a trial has ended");
