@@ -49,6 +49,8 @@ pub(super) struct Investigation {
     pub(super) symptom: Symptom,
     /// The lines of an earlier outage are not usual.
     pub(super) well_since: Timestamp,
+    /// What a running service has logged before this time is not about the failure.
+    pub(super) logs_since: Timestamp,
     pub(super) last_outage: Option<[Timestamp; 2]>,
     pub(super) passed_at: Timestamp,
     pub(super) failed_at: Timestamp,
@@ -72,13 +74,15 @@ impl Investigation {
 
     /// A further file that these services would load with this undo.
     pub(super) async fn other_edit(
-        self,
+        mut self,
         facts: &Facts,
         names: &[String],
         undo: Vec<Undo>,
     ) -> HostResult<Option<String>> {
         let mut involved = Vec::new();
         for name in names {
+            // Only then does a container count that is gone, as it is between two starts by its unit.
+            self.symptom.service = Some(name.clone());
             involved.push(
                 self.look_at(facts, name).await.ok_or(format!("the state of {name} is unknown"))?,
             );

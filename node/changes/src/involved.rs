@@ -67,7 +67,11 @@ impl Investigation {
     }
 
     fn log_times(&self, service: &Service, is_down: bool) -> LogTimes {
-        LogTimes::of(service, is_down, self.well_since, self.passed_at)
+        let mut times = LogTimes::of(service, is_down, self.well_since, self.passed_at);
+        if !is_down {
+            times.recent_since = times.recent_since.max(self.logs_since);
+        }
+        times
     }
 
     async fn journal(&self, source: &str, service: &Service, is_down: bool) -> LogText {

@@ -372,6 +372,7 @@ impl Changes {
             sizes: recorder.sizes.clone(),
             symptom: Symptom::default(),
             well_since,
+            logs_since: Timestamp::default(),
             last_outage: failed_before_at.map(|began| [began, well_since]),
             passed_at,
             failed_at,

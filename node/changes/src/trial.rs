@@ -100,7 +100,8 @@ impl TrialRecord {
     ) -> HostResult<Self> {
         let times =
             Times { passed_at: command.began_at, failed_at: wall_clock(), ..Times::default() };
-        let investigation = Arc::new(changes.investigation(facts, times).await?);
+        let usual = changes.investigation(facts, times).await?;
+        let investigation = Arc::new(Investigation { logs_since: command.began_at, ..usual });
         let mut record = Self { investigation, command: command.clone(), touched: Vec::new() };
         for name in record.reach().await?.services {
             record.touched.extend(record.investigation.look_at(facts, &name).await);

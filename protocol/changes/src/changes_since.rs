@@ -14,7 +14,8 @@ use std::collections::BTreeSet;
 impl Ranked {
     /// For one of [`Record::candidates`].
     pub(crate) fn name(&self) -> String {
-        self.word.as_ref().map_or_else(|| self.change.name(), |it| format!("the package {it}"))
+        let package = self.word.as_ref().filter(|_| self.change.subject == Subject::Packages);
+        package.map_or_else(|| self.change.name(), |it| format!("the package {it}"))
     }
 }
 

@@ -38,6 +38,14 @@ impl Hunk<'_> {
         after.is_subset(&before) && after.len() < before.len()
     }
 
+    /// Without its first line, a block is only broken.
+    fn is_of_head(&self) -> bool {
+        let [line] = self.removed[..] else { return false };
+        line.ends_with('{')
+            || line.starts_with("<?")
+            || (line.starts_with('[') && line.ends_with(']'))
+    }
+
     /// Whether a line about users, or an entry of a list, has no successor with all its values.
     fn revokes(&self) -> bool {
         let grants = |line: &&&str| {
@@ -46,18 +54,10 @@ impl Hunk<'_> {
                 && !is_plain(line)
                 && !line.ends_with([':', '{'])
                 && !is_plain_setting(line);
-            // Without its first line, a block is only broken.
-            let is_head = self.removed.len() == 1
-                && (line.ends_with('{')
-                    || line.starts_with("<?")
-                    || (line.starts_with('[') && line.ends_with(']')));
-            !is_head
-                && (is_entry
-                    || is_sensitive(line)
-                    || GRANTS.iter().any(|word| lower.contains(word)))
+            is_entry || is_sensitive(line) || GRANTS.iter().any(|word| lower.contains(word))
         };
         let is_replaced = self.removed.len() == self.added.len() && !self.is_loss();
-        !is_replaced && self.removed.iter().any(|line| grants(&line))
+        !is_replaced && !self.is_of_head() && self.removed.iter().any(|line| grants(&line))
     }
 }
 
@@ -123,9 +123,9 @@ impl Change {
     /// Whether it removes the file, or only takes words away that may stand for someone.
     pub(crate) fn is_loss(&self) -> bool {
         let hunks = self.hunks();
-        let names_no_one = self.removed.iter().all(|line| is_plain_setting(line));
-        self.after.is_none()
-            || (!names_no_one && !hunks.is_empty() && hunks.iter().all(Hunk::is_loss))
+        let names_no_one = self.removed.iter().all(|line| is_plain_setting(line))
+            || hunks.iter().all(|it| it.is_of_head() && it.added.is_empty());
+        self.after.is_none() || (!names_no_one && hunks.iter().all(Hunk::is_loss))
     }
 
     /// Of the values that only one version has.

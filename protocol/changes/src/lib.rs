@@ -104,7 +104,7 @@ pub use risk::Risk;
 pub use service::{Mentions, Role, Root, Scope, Service, Services};
 pub use suspects::earlier;
 pub use touch::{Author, Seat, Touch, TouchKind, UNDO_UNIT};
-pub use trial::{Caller, TrialCommand, TrialReach, TrialUndo};
+pub use trial::{Caller, TrialCommand, TrialGap, TrialReach, TrialUndo};
 pub use trial_end::{TrialEnd, TrialEvidence};
 pub use unloaded::{LoadTimes, NewerFile, NextLoad};
 pub use useless_undos::UselessUndos;

@@ -93,12 +93,16 @@ fn entries(log: &str, is_new: &dyn Fn(&str) -> bool) -> Vec<Entry> {
     all
 }
 
-fn entry(raw: &str, is_new: &dyn Fn(&str) -> bool) -> Entry {
+pub(crate) fn is_warning(text: &str) -> bool {
     static WARNING: LazyLock<Regex> = LazyLock::new(|| {
         pattern(
             r"^.{0,40}?(?:\[[a-z_]*:?[Ww]arn(?:ing)?\]|(?-u:\b)WARN(?:ING)?(?-u:\b)|level=warn|<nwarn>)|^warn: |^Warning: ",
         )
     });
+    WARNING.is_match(text)
+}
+
+fn entry(raw: &str, is_new: &dyn Fn(&str) -> bool) -> Entry {
     static START: LazyLock<Regex> = LazyLock::new(|| pattern(r"^Start(?:ing|ed) \S+\.service"));
     let text = cleaned(raw);
     // A banner says nothing, and the code above an exception is not its message.
@@ -111,7 +115,7 @@ fn entry(raw: &str, is_new: &dyn Fn(&str) -> bool) -> Entry {
         return Entry { text: String::new(), kind: Kind::Other };
     } else if is_decoration || is_no_error(&text) || is_of_visitor(&text) || !is_error(&text) {
         Kind::Other
-    } else if WARNING.is_match(&text) {
+    } else if is_warning(&text) {
         Kind::Warning
     } else {
         Kind::Error

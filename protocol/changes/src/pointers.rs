@@ -2,9 +2,12 @@
 
 use crate::{
     change::Change,
+    log_lines::is_of_visitor,
+    log_quote::is_warning,
     naming::{words, words_of_file},
     ranked::Link,
     ranking::Failure,
+    record::{Record, ServiceNow},
     service::{Service, is_below},
     suspects::{ONE_CHANGE_WITHIN, UNNAMED_WITHIN, earlier},
     version::Subject,
@@ -28,26 +31,9 @@ pub(crate) struct Naming {
     pub(crate) word: Option<String>,
 }
 
-impl Failure<'_> {
-    /// The current text of each file that an involved service has loaded, apart from the tables of the system.
-    fn own_texts(&self) -> impl Iterator<Item = String> {
-        // A chroot has copies of them.
-        let is_copy = |path: &str| {
-            let original = path
-                .rfind("/etc/")
-                .filter(|at| *at > 0)
-                .map(|at| Subject::File(path[at..].to_owned()));
-            original.is_some_and(|it| self.history.current(&it).is_some())
-        };
-        self.history.subjects().filter_map(move |subject| {
-            let path = subject.path().filter(|it| !is_read_by_all(it) && !is_copy(it))?;
-            self.record().known().find_map(|(_, service)| service.role_of(path))?;
-            self.host.text(&self.history.current(subject)?.content)
-        })
-    }
-
+impl Record<'_> {
     /// The words of a change that the other files of its service lack. An error could be about those files.
-    fn new_words<'a>(&self, change: &'a Change, service: &Service) -> BTreeSet<&'a str> {
+    fn new_words<'a>(self, change: &'a Change, service: &Service) -> BTreeSet<&'a str> {
         let mut new = change.changed_words();
         let role = change.subject.path().and_then(|path| service.role_of(path));
         let is_sibling = |path: &str| service.role_of(path) == role && !change.is_link_to(path);
@@ -69,6 +55,67 @@ impl Failure<'_> {
         new
     }
 
+    fn links_to<'a>(&'a self, change: &'a Change) -> Vec<&'a str> {
+        change.subject.path().into_iter().flat_map(|path| self.history.links_to(path)).collect()
+    }
+
+    /// How the logs of the involved services, or the summary of a check, point to a change. Words only count with an `owner`.
+    pub(crate) fn named_in_lines(
+        self,
+        change: &Change,
+        owner: Option<&Service>,
+        has_worked: bool,
+        summary: &str,
+    ) -> Option<Naming> {
+        let quotes = self.involved.iter().filter_map(|one| one.quote.as_deref());
+        let errors = quotes.chain([summary]).map(|line| (Link::InError, line));
+        let others = self.involved.iter().flat_map(|one| &one.lines);
+        let lines = errors.chain(others.map(|line| (Link::InLog, line.as_str())));
+        let mut changed = owner.map(|_| change.changed_words()).unwrap_or_default();
+        // That reads all other files of the service.
+        if let Some(service) = owner
+            .filter(|_| lines.clone().any(|(_, line)| Change::word_in(&changed, line).is_some()))
+        {
+            changed = self.new_words(change, service);
+        }
+        let links = self.links_to(change);
+        let found = lines.filter_map(|(link, line)| {
+            let word = Change::word_in(&changed, line);
+            let has_path = change.has_path_in(line, &links);
+            let has_name =
+                (owner.is_some() || (!has_worked && change.may_hide())) && change.has_name_in(line);
+            let naming = || Naming { link, has_path, word: word.map(str::to_owned) };
+            (word.is_some() || has_path || has_name).then(naming)
+        });
+        found.max()
+    }
+
+    /// Whether this service has logged an error with the path of the change. A warning or a visitor's mistake is none.
+    pub(crate) fn is_in_error_of(self, now: &ServiceNow, change: &Change) -> bool {
+        let links = self.links_to(change);
+        let mut errors = now.lines.iter().filter(|it| !is_warning(it) && !is_of_visitor(it));
+        errors.any(|line| change.has_path_in(line, &links))
+    }
+}
+
+impl Failure<'_> {
+    /// The current text of each file that an involved service has loaded, apart from the tables of the system.
+    fn own_texts(&self) -> impl Iterator<Item = String> {
+        // A chroot has copies of them.
+        let is_copy = |path: &str| {
+            let original = path
+                .rfind("/etc/")
+                .filter(|at| *at > 0)
+                .map(|at| Subject::File(path[at..].to_owned()));
+            original.is_some_and(|it| self.history.current(&it).is_some())
+        };
+        self.history.subjects().filter_map(move |subject| {
+            let path = subject.path().filter(|it| !is_read_by_all(it) && !is_copy(it))?;
+            self.record().known().find_map(|(_, service)| service.role_of(path))?;
+            self.host.text(&self.history.current(subject)?.content)
+        })
+    }
+
     pub(crate) fn named(
         &self,
         change: &Change,
@@ -76,7 +123,6 @@ impl Failure<'_> {
         has_worked: bool,
     ) -> Option<Naming> {
         let quotes = || self.involved.iter().filter_map(|one| one.quote.as_deref());
-        let errors = || quotes().chain([self.summary]).map(|line| (Link::InError, line));
         let is_recent = self.failed_at.since(change.at) < UNNAMED_WITHIN || !has_worked;
         let of_host = match change.subject.path() {
             // No name can suspend a process, or fill a disk.
@@ -91,28 +137,10 @@ impl Failure<'_> {
         if let Some(word) = of_host.filter(|_| is_recent) {
             return Some(Naming { link: Link::InError, has_path: false, word: Some(word) });
         }
-        let links = change.subject.path().map(|path| Vec::from_iter(self.history.links_to(path)));
         // Only its whole path points to a change that has worked, or to the file of another site.
         let owner =
             owner.filter(|_| !has_worked && !change.is_of_other_site(self.sites, self.summary));
-        let others = self.involved.iter().flat_map(|one| &one.lines);
-        let lines = errors().chain(others.map(|line| (Link::InLog, line.as_str())));
-        let mut changed = owner.map(|_| change.changed_words()).unwrap_or_default();
-        // That reads all other files of the service.
-        if let Some(service) = owner
-            .filter(|_| lines.clone().any(|(_, line)| Change::word_in(&changed, line).is_some()))
-        {
-            changed = self.new_words(change, service);
-        }
-        let found = lines.filter_map(|(link, line)| {
-            let word = Change::word_in(&changed, line);
-            let has_path = change.has_path_in(line, links.as_deref().unwrap_or_default());
-            let has_name =
-                (owner.is_some() || (!has_worked && change.may_hide())) && change.has_name_in(line);
-            let naming = || Naming { link, has_path, word: word.map(str::to_owned) };
-            (word.is_some() || has_path || has_name).then(naming)
-        });
-        found.max()
+        self.record().named_in_lines(change, owner, has_worked, self.summary)
     }
 
     /// A new number in the file that is also the amount of what has run out.

@@ -5,9 +5,11 @@
 use crate::{
     change::Change,
     diagnosis::Undo,
+    edit::Revoked,
     offer::UndoPlan,
     plan::PlanOnHost,
-    ranked::{Origin, Ranked},
+    pointers::Naming,
+    ranked::{Link, Origin, Ranked},
     record::{Record, ServiceNow},
     risk::{Risk, listed},
     service::Service,
@@ -37,13 +39,23 @@ pub struct TrialCommand {
     pub accepts_migration: bool,
 }
 
+/// Why the checks of a service say nothing about one of its changes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum TrialGap {
+    /// The service runs on, and has logged an error about it.
+    Rejected,
+    Unloaded,
+    /// It has replaced all logins of a list, and no check logs in.
+    Logins,
+}
+
 /// Where the changes of a command have arrived.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TrialReach {
     /// The services that have one of them.
     pub services: BTreeSet<String>,
-    /// Each with the first change that it has not loaded.
-    pub unloaded: Vec<(String, String)>,
+    /// At most one for each service, with its name and that of the change.
+    pub gaps: Vec<(TrialGap, String, String)>,
     /// The changes that belong to no service.
     pub unwatched: Vec<String>,
     /// Only other hosts can confirm such a change.
@@ -132,6 +144,28 @@ impl Record<'_> {
         }
     }
 
+    fn gap_of(
+        self,
+        now: Option<&ServiceNow>,
+        change: &Change,
+        command: &TrialCommand,
+    ) -> Option<TrialGap> {
+        match now.filter(|now| self.has_loaded(now, change, command)) {
+            None => Some(TrialGap::Unloaded),
+            Some(now) if self.is_in_error_of(now, change) => Some(TrialGap::Rejected),
+            Some(_) => (change.revoked_logins() == Revoked::All).then_some(TrialGap::Logins),
+        }
+    }
+
+    /// The planner then sees the same evidence as after any other failure.
+    fn with_naming(self, one: Ranked) -> Ranked {
+        let is_file = one.change.subject.path().is_some();
+        match self.named_in_lines(&one.change, self.owner(&one), false, "").filter(|_| is_file) {
+            Some(Naming { link, has_path, word }) => Ranked { link, has_path, word, ..one },
+            None => one,
+        }
+    }
+
     /// A service only counts as having loaded a change if it is among the involved ones.
     pub fn trial_reach(self, command: &TrialCommand) -> TrialReach {
         let (mut reach, (changes, _)) = (TrialReach::default(), self.changes_during(command));
@@ -140,9 +174,9 @@ impl Record<'_> {
         for entry @ (name, _) in self.services {
             let own = Vec::from_iter(changes.iter().filter(|it| self.is_of(it, entry)));
             let now = self.involved.iter().find(|it| it.name == *name);
-            let unloaded =
-                own.iter().find(|it| !now.is_some_and(|now| self.has_loaded(now, it, command)));
-            reach.unloaded.extend(unloaded.map(|it| (name.clone(), it.name())));
+            let gaps = own.iter().filter_map(|it| Some((self.gap_of(now, it, command)?, it)));
+            let gap = gaps.min_by_key(|it| it.0);
+            reach.gaps.extend(gap.map(|(gap, it)| (gap, name.clone(), it.name())));
             reach.services.extend((!own.is_empty()).then(|| name.clone()));
             owned.extend(own.iter().map(|it| &it.subject));
         }
@@ -151,7 +185,8 @@ impl Record<'_> {
         reach
     }
 
-    /// `failing` has the services that the failure involves. A risk for one of them stops the whole undo.
+    /// `failing` has the services that the failure involves. A risk for one of them stops the whole undo, unless
+    /// an error points to another change.
     pub fn trial_undo(
         self,
         command: &TrialCommand,
@@ -170,8 +205,13 @@ impl Record<'_> {
         let (mut chosen, mut risks) = (Vec::new(), BTreeSet::new());
         let mut unasked =
             Vec::from_iter(changes.iter().filter(|it| candidates(it).is_empty()).map(Change::name));
-        for one in record.as_wholes(changes.clone(), candidates) {
-            let is_needed = failing.iter().any(|it| self.is_of(&one.change, *it));
+        let all = record.as_wholes(changes.clone(), candidates);
+        let all = Vec::from_iter(all.into_iter().map(|it| record.with_naming(it)));
+        let is_of_failing = |one: &Ranked| failing.iter().any(|it| self.is_of(&one.change, *it));
+        let is_named = |one: &Ranked| one.link == Link::InError && is_of_failing(one);
+        let has_named = all.iter().any(is_named);
+        for one in all {
+            let is_needed = if has_named { is_named(&one) } else { is_of_failing(&one) };
             let is_watched = self.services.iter().any(|it| self.is_of(&one.change, it));
             let plan = record.plan(std::slice::from_ref(&one), on_host);
             match plan.map(|it| risks_of(it, command)) {

@@ -1,6 +1,9 @@
 //! How a trial ends. If nothing has failed, that depends on what has shown that the change works.
 
-use crate::{risk::listed, trial::TrialReach};
+use crate::{
+    risk::listed,
+    trial::{TrialGap, TrialReach},
+};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, time::Duration};
 
@@ -39,7 +42,7 @@ pub struct TrialEvidence {
 impl TrialReach {
     /// Returns the lines for the caller too.
     pub fn end(&self, seen: &TrialEvidence) -> (TrialEnd, Vec<String>) {
-        let Self { services, unloaded, unwatched, has_firewall } = self;
+        let Self { services, gaps, unwatched, has_firewall } = self;
         let is_reached = seen.is_reached.or(has_firewall.then_some(false));
         let has_restart = seen.has_load && !seen.working.is_empty();
         let is_untouched = services.is_empty() && is_reached.is_none() && !has_restart;
@@ -47,9 +50,11 @@ impl TrialReach {
             (is_reached == Some(false), "no other host can confirm the change of the network"),
             (is_untouched, "the command has touched no watched service"),
         ];
-        let gaps = (unloaded
-            .iter()
-            .map(|(service, name)| format!("{service} has not loaded {name}")))
+        let gaps = (gaps.iter().map(|(gap, service, name)| match gap {
+            TrialGap::Rejected => format!("{service} has logged an error about {name}"),
+            TrialGap::Unloaded => format!("{service} has not loaded {name}"),
+            TrialGap::Logins => format!("no check logs in to {service} with the new {name}"),
+        }))
         .chain(
             services.difference(&seen.working).map(|it| format!("no check shows that {it} works")),
         )
@@ -81,14 +86,19 @@ mod tests {
     fn change_only_works_if_each_touched_service_has_loaded_it_and_passes() {
         let shop = || BTreeSet::from(["shop".to_owned()]);
         let touched = TrialReach { services: shop(), ..TrialReach::default() };
-        let unloaded =
-            TrialReach { unloaded: vec![("shop".into(), "/a".into())], ..touched.clone() };
+        let [rejected, unloaded, logins] =
+            [TrialGap::Rejected, TrialGap::Unloaded, TrialGap::Logins].map(|gap| TrialReach {
+                gaps: vec![(gap, "shop".into(), "/a".into())],
+                ..touched.clone()
+            });
         let firewall = TrialReach { has_firewall: true, ..TrialReach::default() };
         let works = TrialEvidence { working: shop(), ..TrialEvidence::default() };
         for (reach, seen, expected) in [
             (&touched, &works, "the change stays, and has worked in shop"),
             (&touched, &TrialEvidence::default(), "not proven: no check shows that shop works"),
             (&unloaded, &works, "not proven: shop has not loaded /a"),
+            (&rejected, &works, "not proven: shop has logged an error about /a"),
+            (&logins, &works, "not proven: no check logs in to shop"),
             (&TrialReach::default(), &works, "not proven: the command has touched no"),
             (
                 &TrialReach::default(),

@@ -24,6 +24,12 @@ fn command() -> TrialCommand {
 }
 
 impl Server {
+    fn gaps_after_reload(&mut self) -> Vec<TrialGap> {
+        self.involved[0].loaded_at = at(9_005);
+        let reach = self.failure(|it| it.record().trial_reach(&command()));
+        reach.gaps.into_iter().map(|it| it.0).collect()
+    }
+
     fn after_trial(&self, failing: &str, command: &TrialCommand) -> (Vec<String>, TrialUndo) {
         let on_host = |_: &[Undo]| Ok(Plan::default());
         let found =
@@ -130,10 +136,83 @@ fn edit_only_counts_as_loaded_after_a_reload_that_has_worked() {
             (at(loaded), is_rejected);
         let expected = TrialReach {
             services: [NGINX.to_owned()].into(),
-            unloaded: Vec::from_iter((!is_loaded).then(|| (NGINX.to_owned(), MAIN.to_owned()))),
+            gaps: Vec::from_iter(
+                (!is_loaded).then(|| (TrialGap::Unloaded, NGINX.to_owned(), MAIN.to_owned())),
+            ),
             unwatched: vec!["/etc/motd".to_owned()],
             has_firewall: false,
         };
         assert_eq!(server.failure(|it| it.record().trial_reach(&command())), expected);
+    }
+}
+
+#[test]
+fn edit_is_not_proven_if_its_running_service_logs_an_error_about_it() {
+    for (line, is_rejected) in [
+        ("unable to configure the daemon with file /etc/nginx/nginx.conf: invalid character", true),
+        ("[warn] invalid directive is ignored in /etc/nginx/nginx.conf", false),
+        ("unable to configure the daemon with file /etc/nginx/other.conf", false),
+    ] {
+        let mut server = Server::new();
+        server.write(MAIN, "gzip on;", 9_001);
+        server.logs(0, line);
+        let expected = Vec::from_iter(is_rejected.then_some(TrialGap::Rejected));
+        assert_eq!(server.gaps_after_reload(), expected, "{line}");
+    }
+}
+
+#[test]
+fn list_in_which_no_login_has_stayed_is_not_proven() {
+    for (after, is_proven) in
+        [("anna:plum\nbob:new-pear", true), ("anna:new-plum\nbob:new-pear", false)]
+    {
+        let mut server = Server::new();
+        server.write("/etc/nginx/users", "anna:plum\nbob:pear", 1);
+        server.write("/etc/nginx/users", after, 9_001);
+        let expected = Vec::from_iter((!is_proven).then_some(TrialGap::Logins));
+        assert_eq!(server.gaps_after_reload(), expected, "{after}");
+    }
+}
+
+#[test]
+fn dropped_line_goes_back_if_an_error_points_to_its_file() {
+    for (line, is_undone) in [
+        ("[emerg] unexpected end of file in /etc/nginx/shop.conf:2", true),
+        ("[error] no luck", false),
+    ] {
+        let mut server = Server::new();
+        server.write(SITE, "listen 80;", 9_001);
+        server.logs(0, line);
+        let (undone, found) = server.after_trial(NGINX, &command());
+        assert_eq!([undone == [SITE], found.risks.is_empty()], [is_undone; 2], "{found:?}");
+    }
+}
+
+#[test]
+fn dropped_head_of_a_block_goes_back_without_an_error() {
+    for (after, is_undone) in [("limit = none\nzone = east", true), ("[main]\nlimit = none", false)]
+    {
+        let mut server = Server::new();
+        server.write("/etc/nginx/more.conf", "[main]\nlimit = none\nzone = east", 1);
+        server.write("/etc/nginx/more.conf", after, 9_001);
+        let (undone, found) = server.after_trial(NGINX, &command());
+        assert_eq!([!undone.is_empty(), found.risks.is_empty()], [is_undone; 2], "{found:?}");
+    }
+}
+
+#[test]
+fn password_never_returns_and_only_stops_the_undo_if_no_error_points_elsewhere() {
+    const KEYS: &str = "/etc/nginx/keys.conf";
+    for (named, is_undone) in [(MAIN, true), (KEYS, false), ("/etc/motd", false)] {
+        let mut server = Server::new();
+        server.write(KEYS, "password first-quince;", 1);
+        server.write(KEYS, "password second-quince;", 9_001);
+        server.write(MAIN, "gzip onn;", 9_002);
+        server.write("/etc/motd", "hi", 9_003);
+        server.logs(0, &format!("[emerg] invalid value in {named}"));
+        let (undone, found) = server.after_trial(NGINX, &command());
+        assert_eq!(undone.iter().any(|it| it == MAIN), is_undone, "{found:?}");
+        let said = if is_undone { &found.stays } else { &found.risks };
+        assert!(said[0].ends_with(KEYS) && undone.iter().all(|it| it != KEYS), "{found:?}");
     }
 }
