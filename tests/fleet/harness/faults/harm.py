@@ -31,7 +31,7 @@ def harmed_files(plan, survey, side, twin):
         is_passing = path in survey["written"] or is_new or PurePosixPath(path).parent in tidied
         if is_new and CONTAINER_ID.search(path) and CONTAINER_ID.sub("ID", path) in (CONTAINER_ID.sub("ID", one) for one in removed):
             return True
-        if is_within(path, removed) or (is_data(path, survey) and PurePosixPath(path).name in REMOVED_BY_SERVERS):
+        if is_within(path, removed) or PurePosixPath(path).name in REMOVED_BY_SERVERS:
             return True
         return (is_data(path, survey) and is_passing) or (is_new and is_within(path, [SPOOL]))
 
