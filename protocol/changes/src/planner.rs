@@ -143,16 +143,18 @@ impl Record<'_> {
             Subject::Container(_) => change.has_other_image(),
             Subject::Packages | Subject::Firewall | Subject::Mounts => true,
         };
-        let has_database = |it: &Service| {
+        // Any other server may be a pooler or a proxy in front of a database.
+        let has_database = |(name, it): (&String, &Service)| {
             it.keeps_data
                 || !(it.written.is_empty() && it.needs.is_empty() && it.servers().is_empty())
-                || self.services.values().any(|other| other.keeps_data && it.uses(other))
+                || self.services.iter().any(|other| other.0 != name && it.uses(other.1))
         };
         let has_volume = matches!(change.subject, Subject::Container(_))
             && change.texts.iter().flat_map(|[_, now]| now.lines()).any(is_place_of_data);
         let users = || self.users_of(&plan.all, false).into_iter();
         has_code
-            && (has_volume || users().any(|it| self.services.get(&it).is_some_and(has_database)))
+            && (has_volume
+                || users().any(|it| self.services.get_key_value(&it).is_some_and(has_database)))
     }
 
     /// Adds the command with which a person can go back.

@@ -114,6 +114,20 @@ fn code_beside_a_database_only_goes_back_if_the_caller_accepts_a_migration() {
 }
 
 #[test]
+fn code_may_have_migrated_through_another_server_of_the_host() {
+    for (port, is_undone) in [(6432, false), (9000, true)] {
+        let (mut server, mut pooler) = (Server::with_application(), Service::default());
+        pooler.ports.insert(6432);
+        server.services.insert("pgbouncer.service".to_owned(), pooler);
+        server.shop().used_ports.insert(port);
+        server.write("/srv/shop/app.py", "import a", 0);
+        server.write("/srv/shop/app.py", "import b", 9_001);
+        let (undone, found) = server.after_trial("shop.service", &command());
+        assert_eq!([!undone.is_empty(), found.risks.is_empty()], [is_undone; 2], "{found:?}");
+    }
+}
+
+#[test]
 fn data_that_the_command_has_imported_stays() {
     const PRICES: &str = "/srv/shop/prices.yml";
     let mut server = Server::with_application();
