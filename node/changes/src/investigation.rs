@@ -49,7 +49,7 @@ pub(super) struct Investigation {
     pub(super) symptom: Symptom,
     /// The lines of an earlier outage are not usual.
     pub(super) well_since: Timestamp,
-    /// What a running service has logged before this time is not about the failure.
+    /// For a running service, only the lines from this time on can be about the failure.
     pub(super) logs_since: Timestamp,
     pub(super) last_outage: Option<[Timestamp; 2]>,
     pub(super) passed_at: Timestamp,

@@ -90,7 +90,7 @@ impl Record<'_> {
         found.max()
     }
 
-    /// Whether this service has logged an error with the path of the change. A warning or a visitor's mistake is none.
+    /// Whether this service has logged an error with the path of the change. Warnings and mistakes of visitors don't count.
     pub(crate) fn is_in_error_of(self, now: &ServiceNow, change: &Change) -> bool {
         let links = self.links_to(change);
         let mut errors = now.lines.iter().filter(|it| !is_warning(it) && !is_of_visitor(it));
