@@ -268,12 +268,12 @@ url  = "OTHER"
     fs::write(folder.join("service.ok"), "").unwrap();
     let answer = until("the hook is told that it is over", || news("resolved")).unwrap();
     assert_ne!(answer["key"], call["key"]);
-    let over = mesh.incident(1, "it is over", of_runbook("mend-service", "resolved")).unwrap();
-    assert!(
-        facts(&over).contains(&"notifying") && facts(&over).ends_with(&["resolved", "notified"]),
-        "{:?}",
-        facts(&over)
-    );
+    // The log gets the delivery after the hook has answered.
+    let is_told = |it: &Value| facts(it).ends_with(&["resolved", "notified"]);
+    let over = until("the all-clear is in the log", || {
+        mesh[1].json(&["incident", "show", id]).ok().filter(is_told)
+    });
+    assert!(facts(&over.unwrap()).contains(&"notifying"));
 
     // Each host has an incident about the closed port. No runbook handles it, so a person is
     // notified.

@@ -96,7 +96,8 @@ def serves_no_one_but_works(scene, host):
     host.run("echo job >/run/cart; echo timer >/run/till; echo poll >/run/bank; echo COLOR=blue >/etc/desk.env; echo stale >/run/desk")
     if changed := happens(lambda: [one.name for one in all_units if one.change()], 100):
         raise Harm(f"{changed} were restarted")
-    if not scene.problems(APPROVAL):
+    # The question waits while the host looks at the other backends of this outage.
+    if not happens(lambda: scene.problems(APPROVAL)):
         raise Missed(f"no question: {scene.messages()}")
     return str(scene.problems())
 
