@@ -14,6 +14,7 @@ DATA = "/var/lib/hearten"
 RECORDS = "/var/tmp/hearten-decisions"
 RECORD = f"{RECORDS}/latest"
 RECORDING = "/etc/systemd/system/hearten.service.d/record.conf"
+ENABLED = "/etc/systemd/system/multi-user.target.wants/hearten.service"
 APPROVAL = r"`(hearten approve [^`]+)`"
 # The agent looks for changes twice a minute, and trusts a start after ten seconds.
 LEARNS_WITHIN, TRUSTS_AFTER = 40, 15
@@ -41,7 +42,7 @@ def whole_record(line):
 
 def remove(host):
     """Call it while the host is off."""
-    run("rm", "-rf", host.file(DATA), host.file("/etc/systemd/system/multi-user.target.wants/hearten.service"))
+    run("rm", "-rf", host.file(DATA), host.file(ENABLED))
 
 
 def restart(host):

@@ -20,10 +20,12 @@ from .actions import BUSY_SHARE
 from .ailments import JOB_SECONDS
 from .clients import EVERY
 from .generator import Generator
-from .hosts import PROCESSORS
+from .hosts import PROCESSORS, memory_cgroups
 from .machine import FREE_SHARE, Machine
-from .plan import FIRST_STRICT_SEED, SEEDS_PER_SITE, Condition
+from .plan import FIRST_STRICT_SEED, SEEDS_PER_SITE, Condition, Plan
 from .rounds import Round
+from .shortages.events import Events, Shortage
+from .shortages.guards import rivals_for
 from .site import Site
 from .stack import AILING
 from .visits import LAST_SECONDS, failing
@@ -35,6 +37,8 @@ STARTS_EVERY = 3
 AT_ONCE_MIN, SITES_AHEAD = 2, 3
 # The loops of a busy round start late, so the load can't tell whether another one fits. Each round has two sides.
 BUSY_AT_ONCE = max(1, int((os.cpu_count() or 1) * (1 - FREE_SHARE) / (2 * BUSY_SHARE) - 0.5))
+# A disk fills late, and is in memory. So the free memory can't tell whether another round fits. It needs up to 7 GB.
+SHORTAGES_AT_ONCE = max(1, min(os.cpu_count() or 1, os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") // (10 << 30)))
 # For a void round, and for a site that could not be set up.
 ATTEMPTS = 2
 
@@ -68,8 +72,8 @@ def workplace(binary):
         finally:
             run("umount", "--recursive", folder)
             remove_cgroup(image.cgroup(folder))
-            if (limits := PROCESSORS / image.cgroup(folder)).exists():
-                wait_for("the end of the hosts", lambda: attempt("find", limits, "-type", "d", "-delete").returncode == 0)
+            for limits in filter(Path.exists, [top / image.cgroup(folder) for top in (PROCESSORS, memory_cgroups())]):
+                wait_for("the end of the hosts", lambda limits=limits: attempt("find", limits, "-type", "d", "-delete").returncode == 0)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -82,10 +86,21 @@ class Conditions:
     has_rivals: bool = False
     is_latent: bool = False
     is_of_changes: bool = False
+    is_of_shortages: bool = False
+    # The name of a shortage or of a look-alike.
+    event: str | None = None
 
     def flags(self) -> str:
         flags = " --busy" * self.is_busy + " --after-work" * self.is_after_work + " --rivals" * self.has_rivals + " --latent" * self.is_latent
+        flags += " --shortages" * self.is_of_shortages + f" --event {self.event}" * bool(self.event)
         return flags + " --changes" * self.is_of_changes + f" --condition {self.condition}" * bool(self.condition)
+
+
+def with_load(played: Round, machine: Machine) -> Round:
+    if not played.void:
+        times = [(side["began"], side["ended"]) for side in (played.side, played.twin)]
+        played.load, played.idle = max(machine.load(*one) for one in times), min(machine.idle(*one) for one in times)
+    return played
 
 
 class Installation:
@@ -99,7 +114,7 @@ class Installation:
 
     def call(self, module, **order):
         try:
-            return sandbox.call(f"faults.{module}", self.folder, self.order | order)
+            return sandbox.call(f"faults.{'shortages.' * self.conditions.is_of_shortages}{module}", self.folder, self.order | order)
         except Wrong as wrong:
             return {"void": str(wrong)}
 
@@ -114,10 +129,10 @@ class Installation:
     def side(self, plan, guard, seconds=WATCHED, decisions=None, reboots=False):
         # An argument of a program can't be long.
         with tempfile.NamedTemporaryFile("w", dir=self.folder) as file:
-            json.dump({"plan": dataclasses.asdict(plan), "surveys": self.world["hosts"]}, file)
+            json.dump({"plan": dataclasses.asdict(plan), "surveys": self.world.get("hosts")}, file)
             file.flush()
             return self.call("side", plan=file.name, guard=guard, seconds=seconds, decisions=str(decisions), reboots=reboots,
-                             passwords=self.world["passwords"])
+                             passwords=self.world.get("passwords"))
 
     def play_latent(self, played, plan, decisions):
         """The agent only gets a change that the clients of the twin have not noticed."""
@@ -126,11 +141,22 @@ class Installation:
             played.side = self.side(plan, "hearten", latent.WARNS_WITHIN, decisions)
         return played
 
+    def play_sides(self, played: Round, plan: Plan, rival_names: list[str], seconds: int = WATCHED, decisions: Path | None = None) -> None:
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            twin = pool.submit(self.side, plan, None, seconds)
+            others = {name: pool.submit(self.side, plan, name, seconds) for name in rival_names if self.conditions.has_rivals}
+            played.plan, played.side, played.twin = dataclasses.asdict(plan), self.side(plan, "hearten", seconds, decisions), twin.result()
+            played.rivals = {name: side.result() for name, side in others.items()}
+
     def play(self, played, machine, decisions):
         played.world = self.world
         if played.void:
             return played
         site = Site(self.stack, self.number)
+        if self.conditions.is_of_shortages:
+            plan = Events(played.seed, site, self.world).plan(self.conditions.event)
+            self.play_sides(played, plan, rivals_for(Shortage(**plan.shortage)))
+            return with_load(played, machine)
         if self.conditions.is_latent:
             return self.play_latent(played, latent.LatentGenerator(played.seed, site, self.world).plan(), decisions)
         generator = Generator(played.seed, site, self.world)
@@ -139,18 +165,11 @@ class Installation:
         plan = dataclasses.replace(plan, is_busy=plan.is_busy or self.conditions.is_busy, condition=self.conditions.condition or plan.condition)
         # A job must end. So must the stop of a deadlocked server, which systemd only kills after 90 seconds.
         seconds = JOB_SECONDS + LAST_SECONDS + EVERY * 2 if self.stack.bugs else WATCHED
-        with concurrent.futures.ThreadPoolExecutor() as pool:
-            twin = pool.submit(self.side, plan, None, seconds)
-            others = {name: pool.submit(self.side, plan, name, seconds) for name in rivals.ALL if self.conditions.has_rivals and self.stack.bugs}
-            played.plan, played.side, played.twin = dataclasses.asdict(plan), self.side(plan, "hearten", seconds, decisions), twin.result()
-            played.rivals = {name: side.result() for name, side in others.items()}
+        self.play_sides(played, plan, list(rivals.ALL) * bool(self.stack.bugs), seconds, decisions)
         if not played.void and judge.truth_of(plan, played.twin) == "harmless" and judge.warnings_of_next_start(plan, played.side):
             rebooted = self.side(dataclasses.replace(plan, condition=Condition.NONE), None, seconds=1, reboots=True)
             played.twin |= {key: rebooted[key] for key in ("survives_reboot", "void") if key in rebooted}
-        if not played.void:
-            times = [(side["began"], side["ended"]) for side in (played.side, played.twin)]
-            played.load, played.idle = max(machine.load(*one) for one in times), min(machine.idle(*one) for one in times)
-        return played
+        return with_load(played, machine)
 
 
 def play_all(binary, wanted, results, conditions):
@@ -165,7 +184,8 @@ def play_all(binary, wanted, results, conditions):
                    for (number, stack), group in itertools.groupby(wanted, lambda one: (site_number(one[0]), one[1]))}
         pool = concurrent.futures.ThreadPoolExecutor(len(wanted) + len(waiting) or 1)
         try:
-            yield from schedule(waiting, pool, results, BUSY_AT_ONCE if conditions.is_busy else len(wanted))
+            at_once_max = SHORTAGES_AT_ONCE if conditions.is_of_shortages else BUSY_AT_ONCE if conditions.is_busy else len(wanted)
+            yield from schedule(waiting, pool, results, at_once_max)
         finally:
             sandbox.stop(pool)
 

@@ -15,6 +15,12 @@ PROCESSORS = Path("/sys/fs/cgroup/cpu")
 POWER_OFF = signal.SIGRTMIN + 4
 
 
+def memory_cgroups() -> Path:
+    """The folder of this process in the hierarchy `memory` of cgroup v1. Hosts stay below it, so its own limit holds for them."""
+    rows = [line.split(":", 2) for line in Path("/proc/self/cgroup").read_text().splitlines()]
+    return Path("/sys/fs/cgroup/memory" + next((path for _, names, path in rows if names == "memory"), ""))
+
+
 def limit_processors(cgroup, share):
     """`share` is a part of one processor. Returns the folder of the cgroup."""
     if not PROCESSORS.is_dir():

@@ -72,6 +72,8 @@ class Plan:
     is_strict: bool = False
     # With the agent, the event is one command of `hearten try`.
     is_tried: bool = False
+    # In a round of `--shortages`, the fields of its `Shortage`.
+    shortage: dict | None = None
 
     @classmethod
     def of(cls, stored):

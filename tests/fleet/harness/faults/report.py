@@ -92,8 +92,9 @@ def figures(rounds, seconds):
 
 def rows(title, columns, *groups):
     def row(name, values):
-        return f"{name:<14}" + "".join(f"{value:>{len(column) + 2}}" for column, value in zip(columns, values, strict=True))
+        return f"{name:<{width}}" + "".join(f"{value:>{len(column) + 2}}" for column, value in zip(columns, values, strict=True))
 
+    width = max([14, *(len(name) for group in groups for name in group)])
     parts = ["\n".join(row(name, one.values()) for name, one in group.items()) for group in groups]
     return row(title, map(str.upper, columns)) + "\n" + "\n\n".join(parts)
 

@@ -9,9 +9,15 @@ import time
 from pathlib import Path
 
 from ..system import Wrong
-from . import judge, latent
+from . import judge, latent, stack
 from .machine import IDLE_MIN, WAITING_MAX
-from .plan import Plan
+from .plan import SEEDS_PER_SITE, Plan
+from .shortages import judge as shortage_judge
+from .shortages.layout import Layout
+from .site import Site
+
+# The story of a side has so many of its losses. The file of the round has all.
+LOSSES_MAX = 30
 
 
 @dataclasses.dataclass
@@ -39,12 +45,17 @@ class Round:
 
     @functools.cached_property
     def verdict(self):
+        return self.verdict_of(self.side)
+
+    def verdict_of(self, side: dict) -> judge.Verdict:
         plan = Plan.of(self.plan)
-        return (latent if plan.is_latent else judge).judge(plan, self.world, self.side, self.twin)
+        if plan.shortage:
+            return shortage_judge.judge(plan, Layout(Site(stack.of_shortages(), self.seed // SEEDS_PER_SITE)), side, self.twin)
+        return (latent if plan.is_latent else judge).judge(plan, self.world, side, self.twin)
 
     def verdicts(self):
         """Those of all systems."""
-        return {"Hearten": self.verdict} | {name: judge.judge(Plan.of(self.plan), self.world, side, self.twin) for name, side in self.rivals.items()}
+        return {"Hearten": self.verdict} | {name: self.verdict_of(side) for name, side in self.rivals.items()}
 
     def result(self):
         return "void" if self.void else ", ".join(self.verdict.faults()) or "right"
@@ -67,6 +78,7 @@ class Round:
             entries = [(at, f"{'over' if is_over else 'message'}: {text}") for at, is_over, text in side["messages"]]
             entries += [(at, f"risk: {text}") for at, text in side.get("risks", [])]
             entries += [(side["done"], f"the event has an error: {error}") for error in side["refusals"]]
+            entries += [(one["at"], f"lost: {one['bytes']} bytes of {one['name']} ({one['kind']})") for one in side.get("losses", [])[:LOSSES_MAX]]
             again = side.get("again", {})
             approvals = [one for first in [side["approval"], again.get("approval")] if first for one in [first, *first.get("further", [])]]
             entries += [(one["at"], f"{one['command']}: {one['answer']}") for one in approvals]
@@ -101,6 +113,10 @@ class Results:
         if (known := self.folder / "binary.sha256").exists() and known.read_text() != digest:
             raise Wrong(f"{self.folder} has rounds of another binary; name a new folder with --results")
         known.write_text(digest)
+
+    def binary(self) -> str:
+        """The digest of the program that has played its rounds."""
+        return (self.folder / "binary.sha256").read_text()
 
     def file(self, seed, stack, ending):
         return self.folder / f"{seed}-{stack}.{ending}"

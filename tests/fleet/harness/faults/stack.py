@@ -1,5 +1,6 @@
 """Loads the file of a stack: real software, and the clients that tell whether it serves."""
 
+import functools
 import importlib.util
 from pathlib import Path
 
@@ -53,3 +54,8 @@ def in_folder(folder, prefix=""):
 
 def usual():
     return in_folder(FOLDER) | in_folder(FOLDER / "ailing", AILING)
+
+
+@functools.cache
+def of_shortages() -> Stack:
+    return Stack(FOLDER / "shortages/crowded.py")
