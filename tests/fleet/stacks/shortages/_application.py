@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -27,7 +28,9 @@ def page(request: dict[str, Any]) -> str:
     if path == "/orders":
         return str(query("select item from orders"))
     if path == os.environ["SLOW_PAGE"]:
-        return str(query("select pg_sleep(%s)", float(os.environ["SLOW_SECONDS"])))
+        # It holds a worker, but needs no processor. So the load of the machine doesn't change a flood.
+        time.sleep(float(os.environ["SLOW_SECONDS"]))
+        return "No results"
     if path == "/":
         return f"Welcome to {query('select count(*) from orders')[0][0]} orders and {carts.dbsize()} carts"
     return f"An article about {path}"

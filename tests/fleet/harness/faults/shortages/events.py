@@ -61,6 +61,11 @@ def job(name: str, do: str, user: str = "root", **arguments: object) -> str:
     return f"{task(name, do, **arguments)}; install -D /usr/local/lib/workload {program}; systemd-run -q -u {name} --uid {user} {program}"
 
 
+def context(size: int) -> str:
+    """Returns a script that enters a folder in memory, with a new file `bundle`."""
+    return f"mkdir -p /tmp/context; cd /tmp/context; head -c {size} /dev/urandom >bundle"
+
+
 def megabytes(size: float) -> str:
     return f"{size / MEBIBYTE:.1f} MB"
 
@@ -144,14 +149,11 @@ class Events:
 
     # ---- Images and caches
 
-    def deploy(self, version: str, is_built: bool = False) -> str:
+    def deploy(self, version: str, built_bytes: int = 0) -> str:
+        """With `built_bytes`, the host makes the image itself, so no registry has it."""
         image = f"{self.layout.repository}:{version}"
-        return f"{self.build(f'-t {image}', 'DOCKER_BUILDKIT=0') if is_built else f'docker pull -q {image}'}; {self.layout.run_container(image)}"
-
-    def build(self, options: str, variables: str = "") -> str:
-        """The variable `size` has the bytes that it adds."""
-        dockerfile = f"FROM {self.layout.repository}:3.1.1\\nCOPY bundle /app/\\n"
-        return f"mkdir -p /tmp/context; cd /tmp/context; printf '{dockerfile}' >Dockerfile; head -c $size /dev/urandom >bundle; {variables} docker build -q {options} ."
+        build = f"{context(built_bytes)}; install -D /bin/busybox bin/busybox; tar -c . | docker import - {image}"
+        return f"{build if built_bytes else f'docker pull -q {image}'}; {self.layout.run_container(image)}"
 
     def layer_bytes(self) -> int:
         """Docker needs room for a new layer twice, and removes one that doesn't fit. So only small layers fill a disk to its reserve."""
@@ -159,12 +161,13 @@ class Events:
 
     def images(self) -> Choice:
         size, is_built = self.layer_bytes(), self.dice.random() < 0.25
-        script = job("deploy", "repeat", script=f"size={size}; {self.deploy('3.1.$1', is_built)}", every=size / self.rate)
+        script = job("deploy", "repeat", script=self.deploy("3.1.$1", size * is_built), every=size / self.rate)
         return self.growth(f"each deploy of {self.layout.container} leaves a {'built' if is_built else 'pulled'} image", script, [r"(?i)\bimages\b"], image_bytes=size)
 
     def build_cache(self) -> Choice:
         size = self.layer_bytes()
-        script = job("ci", "repeat", script=f"size={size}; {self.build('--output type=cacheonly')}", every=size / self.rate)
+        build = f"{context(size)}; printf 'FROM {self.layout.repository}:3.1.1\\nCOPY bundle /app/\\n' >Dockerfile; docker build -q --output type=cacheonly ."
+        script = job("ci", "repeat", script=build, every=size / self.rate)
         return self.growth("each build leaves its cache", script, [r"(?i)\bbuild cache"])
 
     def package_cache(self) -> Choice:
@@ -214,9 +217,9 @@ class Events:
         return event, Shortage(MEMORY, leaker=f"{service}.service", preparation=fill)
 
     def flood(self, addresses: list[str]) -> Choice:
-        """So many requests wait for the slow page that each visitor would have to wait for 8 to 20 seconds."""
+        """So many requests wait for the slow page that each visitor would have to wait for 8 to 14 seconds."""
         layout, agent = self.layout, self.dice.choice(["Go-http-client/1.1", "python-requests/2.32", "ShelfBot/1.0", BROWSERS[2]])
-        clients = int(self.dice.randrange(8, 20) * layout.workers / layout.slow_seconds)
+        clients = int(self.dice.randrange(8, 15) * layout.workers / layout.slow_seconds)
         # A flood swells faster than a disk fills.
         self.seconds //= 2
         traffic = {"addresses": addresses, "clients": clients, "ramp_seconds": self.seconds, "pause": 0, "paths": [layout.slow_page], "agents": [agent], "is_crowd": False}
