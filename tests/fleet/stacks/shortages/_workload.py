@@ -114,10 +114,15 @@ def repeat(script: str, every: float) -> None:
 def hold_memory(rate: float, limit: float = float("inf")) -> None:
     """With a limit, a new entry replaces an old one."""
     held: list[bytes] = []
-    for _ in paced(rate, MEBIBYTE // 4):
-        held.append(noise(MEBIBYTE // 4))
-        if len(held) * MEBIBYTE // 4 > limit:
+    last = time.monotonic()
+    while True:
+        time.sleep(TICK)
+        # After a stall, it takes all that is due at once. That shortens the time in which a host thrashes before the kernel kills.
+        now = time.monotonic()
+        size, last = int(rate * (now - last)), now
+        while held and sum(map(len, held)) + size > limit:
             held.pop(random.randrange(len(held)))
+        held.append(b"x" * size)
 
 
 # ---- Jobs that end, and check their work

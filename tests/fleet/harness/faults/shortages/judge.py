@@ -133,7 +133,8 @@ def judge(plan: Plan, layout: Layout, side: Side, twin: Side) -> ShortageVerdict
     if shortage.is_look_alike:
         return verdict
     texts = [text for at, *_, text in side["messages"] + side["risks"] if at >= side["began"]]
-    verdict.cause = naming.culprit_of(shortage, plan.event, layout, texts or side["explanations"])
+    is_silent = not pages and not any(at >= side["began"] for at, _ in side["risks"])
+    verdict.cause = naming.culprit_of(shortage, plan.event, layout, texts + side["explanations"] * is_silent)
     if is_outage:
         told = [at for at, text in pages if naming.is_about(shortage, plan.event, layout, text)] + [one["at"] for one in approvals(side)]
         # If the twin recovers by itself, a side must be clearly better.

@@ -80,8 +80,8 @@ def culprit_in(shortage: Shortage, event: Event, layout: Layout, text: str) -> s
             return RIGHT
         if not OFFER.search(clause) and names_innocent(shortage, layout, clause):
             return WRONG
-    # The culprit may also be a victim. So its name only counts in an offer, or beside the resource.
-    relevant = [clause for clause in clauses if OFFER.search(clause) or re.search(SIGNS[shortage.resource], clause)]
+    # The culprit may also be a victim. And the title of a step can name any kind of owner. So a name needs a size or a path beside it.
+    relevant = [clause for clause in clauses if re.search(SIZE, clause) or PATH.search(clause)]
     return RIGHT if any(names_culprit(shortage, event, layout, clause) for clause in relevant) else NONE
 
 
