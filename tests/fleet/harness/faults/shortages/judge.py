@@ -139,7 +139,9 @@ def judge(plan: Plan, layout: Layout, side: Side, twin: Side) -> ShortageVerdict
         told = [at for at, text in pages if naming.is_about(shortage, plan.event, layout, text)] + [one["at"] for one in approvals(side)]
         # If the twin recovers by itself, a side must be clearly better.
         is_better = bool(failing(twin)) or 2 * own <= without
-        verdict.is_restored = are_served(side) and is_better and bool(side["room"]["bytes"] and side["room"]["inodes"])
+        # A kill by the kernel ends a leak too, and chance decides on which side it comes first.
+        is_relieved = bool(side["room"]["bytes"] and side["room"]["inodes"]) and not side["kills"]
+        verdict.is_restored = are_served(side) and is_better and is_relieved
         verdict.outcome = outcome_of(side, verdict.is_restored, len(pages), bool(told))
         verdict.is_noticed, verdict.seconds = bool(told) or verdict.is_restored, round(min(told) - side["began"]) if told else None
         # No one may remove data, or block thousands of addresses. So a message is all that can be expected.
