@@ -5,13 +5,17 @@
 //! before the first byte is written, so other users can never read a secret.
 
 use protocol_types::codec;
-use rustix::io::Errno;
+use rustix::{
+    fs::{CWD, RenameFlags},
+    io::Errno,
+};
 use serde::{Serialize, de::DeserializeOwned};
 use std::{
     fs::{DirBuilder, File, Permissions},
     io::{self, Write},
     os::unix::fs::{DirBuilderExt, PermissionsExt},
     path::Path,
+    sync::{Mutex, PoisonError},
 };
 
 /// The mode of a file that only its owner may read.
@@ -50,11 +54,50 @@ const RESERVE_BYTES: u64 = 2 << 20;
 /// Space for the metadata of a new file.
 const OVERHEAD_BYTES: u64 = 16 << 10;
 
-/// Occupies disk space in `folder` for [`write_essential`].
+/// Empty files that hold inodes for [`write_essential`]. Only a file that doesn't exist yet uses one up.
+const SPARES: [&str; 3] = ["reserve.1", "reserve.2", "reserve.3"];
+
+/// Held while a spare is written.
+static SPARE_TURN: Mutex<()> = Mutex::new(());
+
+/// Occupies so much space behind the end of a file, so that it can still grow on a full disk.
+///
+/// # Errors
+/// The file system's error. What was set aside before stays.
+pub fn set_space_aside(file: &File, bytes: u64) -> io::Result<()> {
+    Ok(rustix::fs::fallocate(
+        file,
+        rustix::fs::FallocateFlags::KEEP_SIZE,
+        file.metadata()?.len(),
+        bytes,
+    )?)
+}
+
+/// Like [`write_durably`], but with a spare in place of a new file. The old file becomes that spare.
+fn write_through_spare(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let _turn = SPARE_TURN.lock().unwrap_or_else(PoisonError::into_inner);
+    let spare = SPARES.iter().map(|it| path.with_file_name(it)).find(|it| it.exists());
+    let spare = spare.ok_or(io::ErrorKind::StorageFull)?;
+    let mut file = File::options().write(true).truncate(true).open(&spare)?;
+    file.set_permissions(Permissions::from_mode(PRIVATE))?;
+    file.write_all(bytes)?;
+    file.sync_all()?;
+    match rustix::fs::renameat_with(CWD, &spare, CWD, path, RenameFlags::EXCHANGE) {
+        Err(Errno::NOENT | Errno::INVAL) => std::fs::rename(&spare, path)?,
+        exchanged => exchanged?,
+    }
+    File::open(path.with_file_name("."))?.sync_all()
+}
+
+/// Occupies disk space and inodes in `folder` for [`write_essential`].
 ///
 /// # Errors
 /// The file system's error.
 pub fn fill_reserve(folder: &Path) -> io::Result<()> {
+    {
+        let _turn = SPARE_TURN.lock().unwrap_or_else(PoisonError::into_inner);
+        SPARES.iter().try_for_each(|it| File::create(folder.join(it)).map(drop))?;
+    }
     let file = File::options().create(true).append(true).open(folder.join(RESERVE))?;
     let filled = rustix::fs::fallocate(file, rustix::fs::FallocateFlags::empty(), 0, RESERVE_BYTES);
     if filled == Err(Errno::OPNOTSUPP) {
@@ -69,7 +112,7 @@ pub fn reserve_is_used(folder: &Path) -> bool {
     std::fs::metadata(folder.join(RESERVE)).is_ok_and(|file| file.len() < RESERVE_BYTES)
 }
 
-/// Writes a private file like [`write_durably`]. On a full disk, it takes the space from the reserve
+/// Writes a private file like [`write_durably`]. On a full disk, it takes the space and the inode from the reserve
 /// in the same directory.
 ///
 /// # Errors
@@ -77,7 +120,10 @@ pub fn reserve_is_used(folder: &Path) -> bool {
 pub fn write_essential(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let needed = u64::try_from(bytes.len()).unwrap_or(u64::MAX).saturating_add(OVERHEAD_BYTES);
     loop {
-        let full = match write_durably(path, bytes, PRIVATE) {
+        let written = write_durably(path, bytes, PRIVATE).or_else(|error| {
+            if is_full(&error) { write_through_spare(path, bytes) } else { Err(error) }
+        });
+        let full = match written {
             Err(error) if is_full(&error) => error,
             written => return written,
         };
@@ -211,6 +257,26 @@ mod tests {
             let advice = advice(&io::Error::from(errno));
             assert!(advice.contains(words), "{errno}: {advice}");
         }
+    }
+
+    #[test]
+    #[ignore = "needs root"]
+    fn essential_file_is_written_again_and_again_without_a_byte_or_an_inode() {
+        let folder = tempfile::tempdir().unwrap();
+        let run = |script: &str| {
+            let ran =
+                std::process::Command::new("sh").args(["-c", script]).arg(folder.path()).output();
+            ran.unwrap().status.success()
+        };
+        assert!(run("mount -t tmpfs -o size=4m,nr_inodes=20 none $0"));
+        fill_reserve(folder.path()).unwrap();
+        let path = folder.path().join("started");
+        let written = Vec::from_iter((0..20).map(|count| {
+            assert!(!run("cd $0; cat /dev/zero >>filler; touch $(seq 30)"));
+            write_essential(&path, &[count]).and_then(|()| std::fs::read(&path)).ok()
+        }));
+        assert!(run("umount $0"));
+        assert_eq!(written, Vec::from_iter((0..20).map(|it| Some(vec![it]))));
     }
 
     #[test]

@@ -39,6 +39,9 @@ pub(crate) struct SledLog {
     _lock: Arc<File>,
 }
 
+/// On a full disk, the log must still take the incident about that, its approval and its cleanup.
+const SPARE_BYTES: u64 = 4 << 20;
+
 /// The sled tree and a file descriptor for syncing its file.
 #[derive(Debug)]
 struct Tree {
@@ -150,7 +153,11 @@ impl SledLog {
     pub(crate) fn barrier(&self) -> Result<(), Fault> {
         let Tree { db, durable } = self.writable()?;
         db.flush().map_err(|error| Fault::sled("flushing sled", error))?;
-        durable.sync_data().map_err(|error| Fault::io("syncing sled's file", &error))
+        durable.sync_data().map_err(|error| Fault::io("syncing sled's file", &error))?;
+        if let Err(error) = node_disk::durable_file::set_space_aside(durable, SPARE_BYTES) {
+            tracing::trace!(%error, "no further space is set aside for the log");
+        }
+        Ok(())
     }
 
     /// Applies changes atomically. They are readable when this returns, but not yet durable.
