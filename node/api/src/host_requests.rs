@@ -1,6 +1,6 @@
 //! The requests on the control socket that are about this host. No remote machine can send them.
 
-use node_changes::UndoRequest;
+use node_changes::{UndoRequest, shortage::UseReport};
 use protocol::{
     agent::local_pause::holders::{PauseChange, ProcessId},
     history::Period,
@@ -39,6 +39,8 @@ pub enum HostRequest {
     ChangePause(PauseChange),
     /// What the page of a service shows.
     Service { name: String, host: Option<String>, period: Period },
+    /// Who has the disks and the memory of a host.
+    Use { host: String },
     /// The last lines that a service of this host has logged. Root could read them anyway.
     OwnLog { service: String },
     /// The same for any host.
@@ -63,9 +65,11 @@ impl HostRequest {
             Self::PauseQuietly(_) | Self::ChangePause(_) | Self::PreviewUndo(_) | Self::Risks => {
                 CAUSE_WITHIN
             }
-            Self::Trial(_) | Self::Service { .. } | Self::OwnLog { .. } | Self::ReadLog(_) => {
-                CAUSE_WITHIN
-            }
+            Self::Trial(_)
+            | Self::Use { .. }
+            | Self::Service { .. }
+            | Self::OwnLog { .. }
+            | Self::ReadLog(_) => CAUSE_WITHIN,
             Self::Undo { .. } => UNDO_WITHIN,
             Self::Settle { timeout, .. } => timeout.saturating_add(CAUSE_WITHIN),
         }
@@ -84,6 +88,13 @@ pub enum TurnView {
         packages: Vec<String>,
         sentences: Vec<String>,
     },
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HostUseView {
+    pub host: String,
+    /// The fullest disks, and then the memory.
+    pub resources: Vec<UseReport>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -25,6 +25,16 @@ numbered! {
 }
 
 numbered! {
+    pub struct UseRequest {}
+}
+
+numbered! {
+    pub struct UseResponse {
+        1 => resources: Vec<node_changes::shortage::UseReport>, since Shortages;
+    }
+}
+
+numbered! {
     pub struct ReadLogRequest {
         1 => signed: Option<SignedLogRequest>, since ServicePages;
     }

@@ -4,7 +4,7 @@ use crate::{
     peer_fields::{
         CompareRequest, CompareResponse, ConnectRequest, ConnectResponse, DeliverRequest,
         DeliverResponse, DescribeRequest, DiagnoseRequest, InvitingRequest, ReadLogRequest,
-        ReadLogResponse, SocketRequest, SurveyRequest,
+        ReadLogResponse, SocketRequest, SurveyRequest, UseRequest, UseResponse,
     },
     requests::{Acceptance, Failure},
     stream_problem::StreamProblem,
@@ -161,6 +161,9 @@ pub enum PeerRequest {
     /// Asks whether the request of a check would start a stopped service.
     #[serde(skip)]
     Socket(SocketRequest),
+    /// Asks who has the disks and the memory.
+    #[serde(skip)]
+    Use(UseRequest),
 }
 
 escaped!(PeerRequest {
@@ -176,6 +179,7 @@ escaped!(PeerRequest {
     9 => (fields) [Self::Describe(fields)],
     10 => (fields) [Self::ReadLog(fields)],
     11 => (fields) [Self::Socket(fields)],
+    12 => (fields) [Self::Use(fields)],
 });
 
 /// A question that needs the whole ledger. Add new variants only at the end.
@@ -282,6 +286,8 @@ pub enum PeerResponse {
     ReadLog(ReadLogResponse),
     #[serde(skip)]
     Socket(SocketState),
+    #[serde(skip)]
+    Use(UseResponse),
 }
 
 escaped!(PeerResponse {
@@ -294,6 +300,7 @@ escaped!(PeerResponse {
     6 => (fields) [Self::Describe(fields)],
     7 => (fields) [Self::ReadLog(fields)],
     8 => (fields) [Self::Socket(fields)],
+    9 => (fields) [Self::Use(fields)],
 });
 
 /// The epoch of a host, and how much data it has.

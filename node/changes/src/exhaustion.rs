@@ -1,6 +1,6 @@
 //! Finds why the processes of a service can't work: they are suspended, or lack descriptors, memory or connections.
 
-use crate::holders::{holder, size};
+use crate::holders::holder;
 use node_system::{
     facts::{
         processes::{self, Process},
@@ -9,6 +9,7 @@ use node_system::{
     services::members,
 };
 use protocol_changes::Service;
+use protocol_watch::shortage::size;
 use std::{collections::BTreeMap, path::Path};
 
 /// A request needs a few descriptors, and a little memory.

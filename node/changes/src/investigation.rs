@@ -2,13 +2,15 @@
 
 use crate::{
     contract, exhaustion, given::Runs, holders, host_lookups::HostLookups, inputs,
-    involved::INVOLVED_MAX, leftovers, logs::LogSizes, lookup::Lookup, store::Store, waits,
+    involved::INVOLVED_MAX, leftovers, logs::LogSizes, lookup::Lookup, shortages::Shortages,
+    store::Store, waits,
 };
 use node_disk::blocking::run_blocking;
 use node_system::{
     HostError, HostResult,
     facts::{FRESH, Facts, filesystems::Filesystem, processes, sockets},
-    managers::engines::listing::{self, Containers},
+    inventory::is_installed,
+    managers::engines::listing,
     services::uptime,
 };
 use parking_lot::Mutex;
@@ -19,7 +21,10 @@ use protocol::types::{
 use protocol_changes::{
     Basis, Failure, History, HostNames, Record, ServiceNow, Services, Undo, findings_with_plans,
 };
-use protocol_watch::{Causes, Explanation, Leads, LogText, Search, SiteRoute};
+use protocol_watch::{
+    Causes, Explanation, Leads, LogText, Search, SiteRoute,
+    shortage::{Flood, ReliefPlan},
+};
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::Path,
@@ -36,6 +41,8 @@ pub struct Symptom {
     pub service: Option<String>,
     /// The path of a check of a disk.
     pub disk: Option<String>,
+    /// It is a check of the memory.
+    pub is_of_memory: bool,
     /// Requests get no answer in time.
     pub hangs: bool,
     pub hosts: HostNames,
@@ -54,7 +61,7 @@ pub(super) struct Investigation {
     pub(super) last_outage: Option<[Timestamp; 2]>,
     pub(super) passed_at: Timestamp,
     pub(super) failed_at: Timestamp,
-    /// Whether to search a full disk for its largest file.
+    /// Whether to search a full disk for the owner that has grown.
     pub(super) is_thorough: bool,
     /// The logs that it has read, by service.
     pub(super) logs: Mutex<BTreeMap<String, LogText>>,
@@ -104,7 +111,7 @@ impl Investigation {
     /// `sites` has the names of the sites.
     pub(super) async fn explain(
         self,
-        facts: &Facts,
+        (facts, shortages): (&Facts, &Shortages),
         mut involved: Vec<ServiceNow>,
         (routes, sites): (Vec<SiteRoute>, BTreeSet<String>),
         runs: &Runs,
@@ -112,15 +119,28 @@ impl Investigation {
         involved.iter_mut().for_each(|one| one.given = runs.of(&one.name).to_vec());
         let leads = self.search(&routes).leads(&involved);
         let (filesystems, host) = (facts.filesystems().await, facts.clone());
-        let memory = if leads.lacks_memory { holders::of_memory(facts).await } else { None };
+        let memory = if leads.lacks_memory {
+            known(shortages.holder_before_kill(facts).await)
+        } else {
+            None
+        };
+        let full = full_disk(filesystems.as_ref().as_deref().unwrap_or_default(), &leads).cloned();
+        let space = match &full {
+            Some(full) if self.is_thorough => {
+                Some(what_fills(full, known(shortages.grower_on(facts, &full.mount).await)))
+            }
+            other => other.as_ref().map(|it| what_fills(it, None)),
+        };
+        let flood = match leads.visited_ports.is_empty() {
+            true => None,
+            false => {
+                known(shortages.flood(facts, |port| leads.visited_ports.contains(&port)).await)
+            }
+        };
         let containers = listing::all(facts, FRESH).await;
         let rank = move || {
             let (search, proc) = (self.search(&routes), &host.places().proc);
             let containers = containers.as_ref().as_ref().ok();
-            let filesystems = filesystems.as_ref().as_deref().unwrap_or_default();
-            let full = self.full_disk(filesystems, &leads);
-            let space =
-                full.and_then(|it| self.what_fills(proc, (filesystems, it), &leads, containers));
             let mut wanted = leads.wanted_ports.iter();
             let port = wanted.find_map(|(unit, ports)| holders::of_port(proc, unit, ports));
             let failed = involved.first().filter(|it| {
@@ -141,6 +161,7 @@ impl Investigation {
             let has_shortage = space.is_some()
                 || port.is_some()
                 || memory.is_some()
+                || flood.is_some()
                 || (stuck.is_some() && spent.is_none())
                 || !closed_ports.is_empty();
             let failure = Failure {
@@ -154,7 +175,13 @@ impl Investigation {
                 last_outage: self.last_outage,
                 involved: &involved,
                 shortages: &Vec::from_iter(
-                    space.into_iter().chain(port).chain(memory).chain(stuck).chain(left),
+                    space
+                        .into_iter()
+                        .chain(flood.as_ref().map(Flood::to_string))
+                        .chain(port)
+                        .chain(memory)
+                        .chain(stuck)
+                        .chain(left),
                 ),
                 closed_ports: &closed_ports,
                 sites: &sites,
@@ -165,7 +192,7 @@ impl Investigation {
             host.shared::<crate::unmanaged::Unmanaged>()
                 .add_to(&mut findings.diagnosis.findings.causes);
             inputs::record(&self.symptom.check, &failure, std::mem::take(&mut self.logs.lock()));
-            let shared_cause = full.map(|full| SharedCause::Disk(full.mount.clone()));
+            let shared_cause = full.as_ref().map(|full| SharedCause::Disk(full.mount.clone()));
             let is_inside = |it: &Server| containers.is_some_and(|all| all.is_inside(&it.host));
             let named = leads.named_server.filter(|it| !is_inside(it));
             let causes = Causes {
@@ -182,12 +209,22 @@ impl Investigation {
                 spent.as_deref() == Some(name) || host.services().ask(|it| it.hangs(name, uptime()))
             };
             let hanging = search.hanging_backend(&involved, hangs).filter(|_| !findings.has_change);
-            let culprit = hanging.map(str::to_owned).or(findings.service);
+            // A start that has lacked space may work now, whatever it has left behind.
+            let culprit =
+                hanging.map(str::to_owned).or(findings.service.filter(|_| !leads.lacks_space));
             // If no change explains the failure, the service may have lost its server.
             let mentioned = search
                 .only_server(&involved, restart.as_ref().map(|it| &it.suspect.id.name))
                 .filter(|_| findings.diagnosis.differences.is_empty() && full.is_none());
+            let flood = flood.filter(|_| findings.undo.is_empty());
+            let is_flooded = flood.is_some();
+            let relief = flood
+                .filter(|it| !it.culprits.is_empty() && is_installed("nft"))
+                .map(ReliefPlan::Block);
+            relief.iter().for_each(|it| it.add_to(&mut findings.diagnosis));
             Explanation {
+                relief,
+                is_flooded,
                 restart,
                 awaits_backend: false,
                 leftover: leftover.filter(|_| !findings.has_change),
@@ -288,41 +325,25 @@ impl Investigation {
             })
         })
     }
+}
 
-    /// The full disk of the check, or one on which an involved service has files.
-    fn full_disk<'a>(&self, all: &'a [Filesystem], leads: &Leads) -> Option<&'a Filesystem> {
-        if let Some(path) = &self.symptom.disk {
-            let is_short = |it: &&Filesystem| {
-                it.space.is_some_and(|it| it.used_percent.max(it.inodes_percent) >= 90)
-            };
-            return holders::filesystem_of(all, path).filter(is_short);
-        }
-        let mut used = leads.paths.iter().filter_map(|path| holders::filesystem_of(all, path));
-        used.find(|it| holders::is_full(it))
-            .or(all.iter().find(|it| leads.lacks_space && holders::is_full(it)))
-    }
+/// The other findings don't depend on this one.
+fn known<T>(found: HostResult<Option<T>>) -> Option<T> {
+    found.inspect_err(|why| tracing::info!(%why, "a shortage could not be examined")).ok()?
+}
 
-    /// This call blocks.
-    fn what_fills(
-        &self,
-        proc: &Path,
-        (all, full): (&[Filesystem], &Filesystem),
-        leads: &Leads,
-        containers: Option<&Containers>,
-    ) -> Option<String> {
-        let search = || {
-            let folders = leads.unwritten.iter();
-            let folders = folders.filter_map(|it| Path::new(it).parent()?.canonicalize().ok());
-            holders::of_space(proc, all, full, &Vec::from_iter(folders))
-        };
-        let holder = self.is_thorough.then(search).flatten();
-        match (&self.symptom.disk, holder.map(|text| holders::with_containers(text, containers))) {
-            (Some(_), holder) => holder,
-            (None, Some(holder)) => Some(format!("{} is full: {holder}", full.mount)),
-            (None, None) if full.space.is_some_and(|it| it.inodes_percent > it.used_percent) => {
-                Some(format!("{} has no free inodes", full.mount))
-            }
-            (None, None) => Some(format!("{} is full", full.mount)),
-        }
-    }
+/// A full disk on which an involved service has files.
+fn full_disk<'a>(all: &'a [Filesystem], leads: &Leads) -> Option<&'a Filesystem> {
+    let mut used = leads.paths.iter().filter_map(|path| holders::filesystem_of(all, path));
+    let full = used.find(|it| holders::is_full(it));
+    let full = full.or(all.iter().find(|it| leads.lacks_space && holders::is_full(it)))?;
+    // Its check has the shortest of its mount points. Only a real device has one name.
+    let same = all.iter().filter(|it| it.device == full.device && it.device.starts_with('/'));
+    same.min_by_key(|it| it.mount.len()).or(Some(full))
+}
+
+fn what_fills(full: &Filesystem, grower: Option<String>) -> String {
+    let lacks_inodes = full.space.is_some_and(|it| it.inodes_percent > it.used_percent);
+    let state = if lacks_inodes { "has no free inodes" } else { "is full" };
+    format!("{} {state}{}", full.mount, grower.map(|it| format!(": {it}")).unwrap_or_default())
 }

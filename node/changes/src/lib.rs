@@ -24,6 +24,7 @@
 //! - `unloaded` finds what the next start of a service would load for the first time, also among its `deep_files`.
 //! - `description` has what the page of a service shows.
 //! - `risks` looks for the faults that only a restart, a reboot or time will show.
+//! - [`shortages`] follows the disks, the memory and the traffic, and frees what is short.
 //! - [`lockout`] writes the firewall and the routing. [`job_quote`] chooses the part of a job's output that may leave.
 //! - `folder` does the same for a program without a service manager, in the demo.
 
@@ -80,6 +81,7 @@ pub mod risks;
 mod roots;
 mod scan;
 mod service_files;
+pub mod shortages;
 mod store;
 #[cfg(test)]
 mod tests;
@@ -93,13 +95,13 @@ mod waits;
 mod watcher;
 
 pub use folder::WatchedFolder;
-pub use holders::what_fills_disk;
+pub use holders::mount_of;
 pub use investigation::Symptom;
 pub use protocol_changes::{
     Basis, Coverage, Diagnosis, Difference, HostNames, LocalUndo, Outlook, TimelineEvent, Undo,
     UndoItem, UndoPreview, UndoRequest, comparison, earlier, loads_text, log_quote::last_words,
 };
-pub use protocol_watch::Explanation;
+pub use protocol_watch::{Explanation, shortage};
 pub use store::Store;
 pub use unloaded::unloaded_edit;
 
@@ -149,6 +151,7 @@ pub struct Changes {
     coverage: Mutex<coverage::KnownCoverage>,
     /// The passwords of all services.
     pub known_passwords: KnownPasswords,
+    pub shortages: Arc<shortages::Shortages>,
 }
 
 impl Changes {
@@ -160,6 +163,7 @@ impl Changes {
         Self {
             recorder: Arc::new(recorder.into()),
             recording: tokio::sync::Mutex::default(),
+            shortages: shortages::Shortages::open(store.clone()).into(),
             store,
             private,
             texts: tokio::sync::Mutex::default(),
@@ -273,6 +277,11 @@ impl Changes {
         symptom: Symptom,
         is_thorough: bool,
     ) -> HostResult<Explanation> {
+        if let Some(path) = &symptom.disk {
+            return Box::pin(self.shortages.explain_disk(facts, path)).await;
+        } else if symptom.is_of_memory {
+            return Box::pin(self.shortages.explain_memory(facts)).await;
+        }
         let check = Name::parse_derived(&symptom.check).ok();
         let now = wall_clock();
         let times = check.and_then(|check| facts.services().ask(|it| it.times(&check, now)));
@@ -291,7 +300,7 @@ impl Changes {
         let runs = self
             .with_latest_runs(facts, involved.iter().map(|one| one.name.clone()).collect())
             .await;
-        investigation.explain(facts, involved, (routes, names), &runs).await
+        investigation.explain((facts, &self.shortages), involved, (routes, names), &runs).await
     }
 
     /// Describes the changes and failures of the services on a port, for a client on another host. It may be empty.

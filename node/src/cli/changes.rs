@@ -105,9 +105,10 @@ pub(super) fn cause(id: IncidentId, cause: &CauseView) -> String {
         );
     }
     if let Some(change) = &cause.change {
+        let verb = if cause.is_relief { "approve" } else { "undo" };
         let place = if shared.is_some() { " only here" } else { "" };
         shown += &format!(
-            "\nTo undo it{place}: hearten approve {id} --change {}\n",
+            "\nTo {verb} it{place}: hearten approve {id} --change {}\n",
             table::one_line(change)
         );
     }

@@ -35,6 +35,7 @@ use protocol::{
     text::counted,
     types::{
         document_key::{DocumentKey, DocumentKind},
+        format::Format,
         id::Name,
     },
 };
@@ -52,9 +53,14 @@ const HINT: &str = "`hearten discover --json` lists all";
 const HEALING: &str = "Without a question, hosts will start what has crashed, or what a boot or an update has left down. \
     They will also restart what serves no one. To be asked, see `hearten help healing`.";
 
-/// Whether these documents let a host start or restart a service without a question.
-fn has_healing(source: &Source) -> bool {
-    [r#""repair", "revive""#, r#""repair", "heal""#].iter().any(|it| source.text.contains(it))
+const SHORTAGES: &str =
+    "To end full disks and leaks without a question: `hearten approve --always --cleanup --leaks`";
+
+/// Whether its documents have `hearten repair` with one of these verbs.
+fn has_repair(plan: &Plan, verbs: &[&str]) -> bool {
+    let has =
+        |verb| plan.sources.iter().any(|it| it.text.contains(&format!(r#""repair", "{verb}""#)));
+    verbs.iter().any(has)
 }
 
 #[derive(serde::Deserialize)]
@@ -117,8 +123,15 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
     let versions = new_versions(&recipes, &existing.documents);
     let unedited = versions.iter().filter(|one| !one.is_edited);
     plan.sources.extend(unedited.map(|one| one.proposed.clone()));
-    if !shadow && plan.sources.iter().any(has_healing) {
+    if !shadow && has_repair(&plan, &["revive", "heal"]) {
         plan.advice.push(HEALING.to_owned());
+    }
+    if !shadow && has_repair(&plan, &["clean"]) {
+        plan.advice.push(SHORTAGES.to_owned());
+    }
+    // The previous release would sign these steps, but could not run them.
+    if applies && has_repair(&plan, &["clean", "block"]) {
+        super::upgrade::require_format(format, Format::NEWEST)?;
     }
     if !applies || plan.sources.is_empty() {
         let mut answer = serde_json::json!(plan);

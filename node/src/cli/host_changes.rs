@@ -49,13 +49,11 @@ pub(super) fn edited(
     let unreadable =
         || Failure::new(Exit::Failed, format!("the text of {key} can't be changed: edit its file"));
     let mut document = text.parse::<DocumentMut>().map_err(|_malformed| unreadable())?;
-    edit(
-        document
-            .get_mut(key.kind.as_str())
-            .and_then(Item::as_array_of_tables_mut)
-            .and_then(|all| all.get_mut(0))
-            .ok_or_else(unreadable)?,
-    )?;
+    let table = match document.get_mut(key.kind.as_str()) {
+        Some(Item::ArrayOfTables(all)) => all.get_mut(0),
+        other => other.and_then(Item::as_table_mut),
+    };
+    edit(table.ok_or_else(unreadable)?)?;
     Ok(Source { file: format!("{} {}", key.kind.as_str(), key.name), text: document.to_string() })
 }
 
@@ -87,6 +85,19 @@ pub(super) fn with_edit(
     let text = described(session, &key)?
         .map_or_else(|| format!("[[host]]\nname = \"{host}\"\n"), |it| it.text);
     edited(&key, &text, edit)
+}
+
+/// The document `[mesh]` after this edit.
+pub(super) fn mesh_with_edit(
+    session: &Session,
+    edit: impl FnOnce(&mut Table) -> Result<(), Failure>,
+) -> Result<Source, Failure> {
+    let key = Document::only_one(DocumentKind::Mesh);
+    edited(
+        &key,
+        &described(session, &key)?.map_or_else(|| "[mesh]\n".to_owned(), |it| it.text),
+        edit,
+    )
 }
 
 /// The document of a host after these changes.

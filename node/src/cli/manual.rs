@@ -27,6 +27,7 @@ pub(super) static PAGES: &[Page] = &pages![
     "guides/healing.md"
     "guides/risks.md"
     "guides/changes.md"
+    "guides/shortages.md"
     "guides/trials.md"
     "guides/bad-changes.md"
     "guides/lockouts.md"

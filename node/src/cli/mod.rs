@@ -37,6 +37,7 @@ mod format;
 mod holds;
 mod host_changes;
 mod host_choice;
+mod host_status;
 mod hosts;
 mod ignore;
 mod import;

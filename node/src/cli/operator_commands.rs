@@ -202,7 +202,7 @@ fn naming_change(
     let (id, asked) = (row.id, row.next.as_ref().filter(|next| next.approve_until.is_some()));
     let refused =
         |why: String| Err(Failure::new(Exit::Conflict, format!("nothing was approved: {why}")));
-    if !asked.is_some_and(|next| next.undoes) {
+    if !asked.is_some_and(|next| next.undoes || next.needs_change) {
         let other = format!(
             "{id} does not ask for an undo, or has its answer already; see `hearten incident explain {id}`, or `hearten incident list` for other hosts"
         );
@@ -220,12 +220,16 @@ fn naming_change(
             let why = if given.is_some() {
                 "that is not the present difference"
             } else {
-                "an undo needs --change"
+                if asked.is_some_and(|it| it.undoes) {
+                    "an undo needs --change"
+                } else {
+                    "this step needs --change"
+                }
             };
             refused(format!("{why}\n\n{}", super::changes::cause(id, cause)))
         }
         (None, _) if cause.is_none() => refused(format!(
-            "{} has not said what it would undo; it may be busy, so try again, or see `hearten incident explain {id}`",
+            "{} has not said what it would do; it may be busy, so try again, or see `hearten incident explain {id}`",
             row.host
         )),
         (None, _) => refused(format!(

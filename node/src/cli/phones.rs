@@ -3,7 +3,7 @@
 use super::{
     arguments::{ChangeOptions, common::KeyOption},
     browsers::failed,
-    documents, format, host_choice,
+    documents, format,
     session::Session,
 };
 use node_api::{
@@ -14,18 +14,11 @@ use node_setup::{
     config::Config,
     phone_address::{FINGERPRINT, PORT, PhoneFiles, url_of},
 };
-use protocol::{
-    document::bundle::Source,
-    types::{
-        document_key::{DocumentKey, DocumentKind},
-        id::Name,
-    },
-};
 use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream},
     time::{Duration, Instant},
 };
-use toml_edit::{Array, DocumentMut, Item, value};
+use toml_edit::{Array, Item, value};
 
 /// The agent tries an address again after ten seconds.
 const OPENS_WITHIN: Duration = Duration::from_secs(20);
@@ -165,24 +158,19 @@ fn link_notifications(session: &Session, all: &[String], key: KeyOption) {
 }
 
 fn set_web_url(session: &Session, urls: Array, key: KeyOption) -> Result<(), Failure> {
-    let mesh = DocumentKey { kind: DocumentKind::Mesh, name: Name::parse("mesh").map_err(failed)? };
-    let text = match host_choice::document(session, mesh.clone()) {
-        Ok(old) => old.text,
-        Err(failure) if failure.exit_code == Exit::NotFound => "[mesh]\n".to_owned(),
-        Err(failure) => return Err(failure),
-    };
-    let mut new: DocumentMut = text.parse().map_err(failed)?;
-    new["mesh"]["web_url"] = if urls.is_empty() { Item::None } else { value(urls) };
+    let source = super::host_changes::mesh_with_edit(session, |mesh| {
+        mesh["web_url"] = if urls.is_empty() { Item::None } else { value(urls) };
+        Ok(())
+    })?;
     let change = ChangeOptions {
         key,
         message: "change the links in notifications".to_owned(),
         ..ChangeOptions::default()
     };
-    let sources = vec![Source { file: mesh.to_string(), text: new.to_string() }];
     documents::apply_sources(
         session,
         documents::author(session, &change)?,
-        sources,
+        vec![source],
         Vec::new(),
         change,
     )

@@ -1,4 +1,4 @@
-//! The flags of `hearten approve` for standing approvals. They edit `approve_always` in the document of a host.
+//! The flags of `hearten approve` for standing approvals. They edit `approve_always` in the document of a host, or of the mesh.
 
 use super::{
     arguments::{ApproveOptions, ChangeOptions, StandingApprovalOptions, common::Shown},
@@ -20,8 +20,9 @@ use node_api::{
     },
 };
 use protocol::{
-    document::problem::did_you_mean,
+    document::{parse::standing_approval::StandingApproval, problem::did_you_mean},
     types::{
+        healing::RepairKind,
         id::IncidentId,
         time::{Timestamp, format_span},
     },
@@ -55,10 +56,10 @@ pub(super) fn approve(session: &Session, options: ApproveOptions) -> Result<(), 
     if options.list {
         return list(session, shown);
     } else if !options.always && !options.withdraw {
-        if options.service.is_some() || options.propose {
+        if options.service.is_some() || options.propose || options.cleanup || options.leaks {
             return Err(Failure::new(
                 Exit::Usage,
-                "--service and --propose need --always or --withdraw",
+                "--service, --cleanup, --leaks and --propose need --always or --withdraw",
             ));
         }
         return operator_commands::approve(session, approval);
@@ -74,6 +75,18 @@ pub(super) fn approve(session: &Session, options: ApproveOptions) -> Result<(), 
         dry_run: false,
     };
     let operator = documents::author(session, &change)?;
+    let now = operator.as_ref().map(|it| it.mesh.now).unwrap_or_default();
+    if options.cleanup || options.leaks {
+        let source =
+            host_changes::mesh_with_edit(session, |table| edit_for_all(table, &options, now))?;
+        documents::apply_sources(session, operator, vec![source], Vec::new(), change)?;
+        if options.always && !options.propose {
+            format::message(
+                "That is approved for good on all hosts. To end it, repeat this with --withdraw in place of --always.",
+            );
+        }
+        return Ok(());
+    }
     let (host, subject) = match &options.service {
         Some(name) => named_subject(session, &status, name, &options)?,
         None => {
@@ -82,7 +95,6 @@ pub(super) fn approve(session: &Session, options: ApproveOptions) -> Result<(), 
             found
         }
     };
-    let now = operator.as_ref().map(|it| it.mesh.now).unwrap_or_default();
     let source =
         host_changes::with_edit(session, &host, |table| edit(table, &subject, &options, now))?;
     documents::apply_sources(session, operator, vec![source], Vec::new(), change)?;
@@ -101,7 +113,7 @@ fn subject_of(session: &Session, id: IncidentId) -> Result<(String, ApprovalSubj
     let Question { host, next } = session.ask_for(Query::Incident { id })?;
     let subject = next.and_then(|it| it.standing_approval).ok_or_else(|| {
         let message = format!(
-            "nothing was approved: {id} waits for no step that can be approved for good. That is a restart, or the undo of an edit of settings. Try it without --always"
+            "nothing was approved: {id} waits for no step that can be approved for good. That is a restart, the undo of an edit of settings, or a cleanup without a named risk. Try it without --always"
         );
         Failure::new(Exit::Conflict, message)
     })?;
@@ -120,7 +132,8 @@ fn named_subject(
     let name = options.host.clone().unwrap_or_else(|| status.full.mesh.own.clone());
     let host = session.ask_for::<PeerRow>(Query::Peer { name })?.name;
     let (known, place): (Vec<&str>, _) = if options.withdraw {
-        let own = status.standing_approvals.iter().filter(|it| it.host == host);
+        let all = status.standing_approvals.iter();
+        let own = all.filter(|it| it.host == host && it.subject.service != StandingApproval::ANY);
         (own.map(|it| it.subject.service.as_str()).collect(), "hearten approve --list")
     } else {
         let services = status.full.services().iter().filter(|it| !it.is_site);
@@ -140,6 +153,18 @@ fn named_subject(
     Ok((host, ApprovalSubject { service: (*service).to_owned(), repair, change: None }))
 }
 
+fn edit_for_all(
+    mesh: &mut Table,
+    options: &StandingApprovalOptions,
+    now: Timestamp,
+) -> Result<(), Failure> {
+    let wanted = [(options.cleanup, RepairKind::Cleanup), (options.leaks, RepairKind::Leak)];
+    wanted.into_iter().filter(|it| it.0).try_for_each(|(_, kind)| {
+        let (service, repair) = (StandingApproval::ANY.to_owned(), kind.as_str().to_owned());
+        edit(mesh, &ApprovalSubject { service, repair, change: None }, options, now)
+    })
+}
+
 /// An approval that is given again takes the place of the earlier one.
 fn edit(
     host: &mut Table,
@@ -151,14 +176,14 @@ fn edit(
     let Ok(Value::Array(mut all)) = written else {
         return Err(Failure::new(
             Exit::Failed,
-            format!("\"{KEY}\" can't be changed: edit the file of this host"),
+            format!("\"{KEY}\" can't be changed: edit the file of this document"),
         ));
     };
     all.retain(|one| {
         let text = |key| one.as_inline_table().and_then(|it| it.get(key)?.as_str());
         let is_same_repair = text("repair") == Some(&subject.repair);
         let is_meant = match options.withdraw {
-            true => is_same_repair || options.repair.is_none(),
+            true => is_same_repair || (options.repair.is_none() && options.service.is_some()),
             false => is_same_repair && text("change") == subject.change.as_deref(),
         };
         text("service") != Some(&subject.service) || !is_meant

@@ -34,7 +34,14 @@ pub(super) fn status(session: &Session, options: &StatusOptions) -> Result<u8, F
     if let DeployOptions { wait: Some(lasts), timeout, except } = &options.deploy {
         return super::settling::wait(session, (*lasts, *timeout), except, options.shown);
     } else if let Some(name) = &options.service {
-        super::service_status::show(session, name, &options.page, options.shown)?;
+        match super::service_status::show(session, name, &options.page, options.shown) {
+            Err(Failure { exit_code: Exit::NotFound, .. })
+                if session.ask(Query::Peer { name: name.clone() }).is_ok() =>
+            {
+                super::host_status::show(session, name, options.shown)?;
+            }
+            shown => shown?,
+        }
         return Ok(Exit::Done.code());
     }
     let answer = session.ask(Query::Status)?;

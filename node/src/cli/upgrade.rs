@@ -31,7 +31,11 @@ use std::{cmp::Reverse, collections::BTreeSet, path::Path};
 
 /// Refuses a command that the hosts of an old release would not follow.
 pub(super) fn require_upgraded(format: u32) -> Result<(), Failure> {
-    if Format(format).is_outdated() {
+    require_format(format, Format::PREVIOUS)
+}
+
+pub(super) fn require_format(format: u32, needed: Format) -> Result<(), Failure> {
+    if Format(format) < needed {
         let why =
             "nothing was changed, because some hosts have an old release: upgrade all hosts first";
         return Err(Failure::new(Exit::Conflict, why));

@@ -265,7 +265,7 @@ impl Change {
             || self.undo().is_some_and(|undo| undo.keeps_content())
     }
 
-    pub(crate) fn undo(&self) -> Option<Undo> {
+    pub fn undo(&self) -> Option<Undo> {
         let path = self.subject.path().filter(|_| self.unrecorded.is_none())?.to_owned();
         Some(Undo { path, good: self.before.clone(), replaced: self.after.clone() })
     }

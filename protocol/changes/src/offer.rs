@@ -9,7 +9,7 @@ use crate::{
     service::is_below,
     version::{Kind, Subject},
 };
-use protocol_story::UndoOffer;
+use protocol_story::Offer;
 use std::collections::BTreeSet;
 
 /// A longer list of files is only on the page.
@@ -157,7 +157,7 @@ impl UndoPlan {
         Vec::from_iter(all).join(", and ")
     }
 
-    pub(crate) fn offer(&self) -> UndoOffer {
+    pub(crate) fn offer(&self) -> Offer {
         let (has_container, has_release) =
             (self.containers().next().is_some(), !self.releases.is_empty());
         let (mut effects, mut details) = (Vec::new(), Vec::new());
@@ -188,7 +188,7 @@ impl UndoPlan {
         .chain(self.effects.place_sentence())
         .chain(notes.into_iter().filter(|it| it.0).map(|it| it.1.to_owned()))
         .chain(next_up);
-        UndoOffer {
+        Offer {
             action: self.action(),
             only: self.only(),
             risks: Risk::sentences(&self.risks),

@@ -33,12 +33,23 @@ impl Step {
 
     /// Whether it is `hearten repair undo`.
     pub fn is_undo(&self) -> bool {
-        self.repair().is_some_and(|it| it.action == RepairAction::Undo)
+        self.has_action(RepairAction::Undo)
+    }
+
+    pub fn has_action(&self, action: RepairAction) -> bool {
+        self.repair().is_some_and(|it| it.action == action)
+    }
+
+    /// Whether it only does what its host has offered, so that an approval must name that offer.
+    pub fn names_offer(&self) -> bool {
+        self.is_undo()
+            || self.has_action(RepairAction::Block)
+            || (self.has_action(RepairAction::Cleanup) && self.approve.is_some())
     }
 
     /// Whether it is `hearten repair restart` or `heal`.
     pub fn is_restart(&self) -> bool {
-        self.repair().is_some_and(|it| it.action == RepairAction::Restart)
+        self.has_action(RepairAction::Restart)
     }
 
     /// Whether all that it does is to make its host boot.

@@ -1,6 +1,6 @@
 //! The settings of the mesh itself.
 
-use crate::spec::ClientSpec;
+use crate::{parse::standing_approval::StandingApproval, spec::ClientSpec};
 use protocol_types::word_enum;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -34,6 +34,7 @@ pub struct MeshSettings {
     pub alerts_expire_after: Duration,
     pub ask_before_healing: bool,
     pub no_letter: bool,
+    pub standing_approvals: Vec<StandingApproval>,
 }
 
 /// An external dead man's switch: a URL that expects regular requests and notifies a person if they

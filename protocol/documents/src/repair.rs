@@ -11,7 +11,7 @@ use crate::{
     command::Command,
     problem::did_you_mean,
 };
-use RepairAction::{Restart, Start, Undo};
+use RepairAction::{Block, Cleanup, Restart, Start, Undo};
 use protocol_types::healing::RepairKind;
 
 /// The meaning of a verb.
@@ -28,6 +28,10 @@ pub enum RepairAction {
     Start,
     Restart,
     Undo,
+    /// Without an approval, it only frees caches.
+    Cleanup,
+    /// Drops the packets of a flood for a while.
+    Block,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,7 +44,7 @@ pub enum Scope {
     Program,
 }
 
-const VERBS: [(&str, RepairAction, Scope, bool); 7] = [
+const VERBS: [(&str, RepairAction, Scope, bool); 9] = [
     ("start", Start, Scope::Named, false),
     ("restart", Restart, Scope::Named, false),
     ("start-container", Start, Scope::Found, false),
@@ -48,6 +52,8 @@ const VERBS: [(&str, RepairAction, Scope, bool); 7] = [
     ("undo", Undo, Scope::Found, false),
     ("revive", Start, Scope::Named, true),
     ("heal", Restart, Scope::Named, true),
+    ("clean", Cleanup, Scope::Found, false),
+    ("block", Block, Scope::Found, false),
 ];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -141,15 +147,21 @@ pub fn is_for_backend(step: &Step) -> bool {
     step.repair().is_some_and(|it| it.heals && it.scope == Scope::Found)
 }
 
-/// Whether it can only act if its host has found a change or a backend.
+/// Whether it can only act if its host has found a change, a backend or a flood.
 pub fn needs_finding(step: &Step) -> bool {
-    step.is_undo() || is_for_backend(step)
+    step.is_undo() || is_for_backend(step) || step.has_action(Block)
 }
 
 /// `None` unless it asks for a built-in repair. A question for certain people is always theirs.
 pub fn repair_kind(step: &Step) -> Option<RepairKind> {
     step.approve.as_ref().filter(|it| it.by.is_empty() && step.is_built_in_repair())?;
-    Some(if step.is_undo() { RepairKind::Undo } else { RepairKind::Restart })
+    match step.repair().map(|it| it.action) {
+        Some(Undo) => Some(RepairKind::Undo),
+        Some(Cleanup) => Some(RepairKind::Cleanup),
+        // An address may be that of a whole office.
+        Some(Block) => None,
+        Some(Start | Restart) | None => Some(RepairKind::Restart),
+    }
 }
 
 /// Whether it is `hearten repair revive` with a question. That also moves a file aside which a boot has left in its way.

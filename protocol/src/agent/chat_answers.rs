@@ -118,10 +118,10 @@ impl AgentContext {
         incident.step(asked.step).filter(|it| is_for_chats(it, &self.trust))?;
         // The notifier's own text may lack the question.
         let is_shown = story.lines().parts().iter().all(|(_, line)| message.text.contains(line));
-        let change = question.change_to_approve().filter(|_| question.is_undo);
-        let has_safe_undo = change.is_some()
-            && story.findings.remedy.as_ref().is_some_and(Remedy::is_undo_without_risk);
-        let is_safe = question.reason.is_none() && (!question.is_undo || has_safe_undo);
+        let change = question.change_to_approve().filter(|_| question.names_offer());
+        let has_safe_offer = change.is_some()
+            && story.findings.remedy.as_ref().is_some_and(Remedy::is_offer_without_risk);
+        let is_safe = question.reason.is_none() && (!question.names_offer() || has_safe_offer);
         let may_approve =
             is_shown && is_safe && (message.others.is_empty() || question.is_shared());
         Some((asked_step(asked), may_approve.then(|| Choice::Approve(asked_step(asked), change))))

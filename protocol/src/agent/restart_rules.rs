@@ -16,6 +16,10 @@ use crate::{
         time::Timestamp,
     },
 };
+use std::time::Duration;
+
+/// The recipe for disks confirms a failure within this time.
+const DISK_REPORTED_WITHIN: Duration = Duration::from_secs(45);
 
 const FAILS_VISITORS: &str = "its processes don't look stuck";
 const LOOPS: &str = "it has failed after each restart, so another one can't help";
@@ -57,6 +61,8 @@ impl AgentContext {
             NO_CONTAINER
         } else if details.lacks_manager && (may_skip || heals) {
             NO_MANAGER
+        } else if step.is_restart() && details.is_flooded {
+            OTHER_CAUSE
         } else if step.is_restart() && asks && details.is_blocked {
             BLOCKED
         } else if step.is_restart() && asks && has_restarted_unasked(incident) {
@@ -81,9 +87,37 @@ impl AgentContext {
         Some(why.to_owned())
     }
 
+    /// Whether the full disk that explains this failure has an incident of its own, or is about to get one.
+    pub(super) fn waits_for_room(&self, incident: &Incident, at: Timestamp) -> bool {
+        let is_disk = |check| {
+            self.ledger
+                .check_for(incident.peer, check)
+                .is_some_and(|it| matches!(it.probe, Probe::Disk(_)))
+        };
+        let may_follow = at.since(incident.opened_at) < DISK_REPORTED_WITHIN
+            && matches!(self.details_of(incident).shared_cause, Some(SharedCause::Disk(_)))
+            && self.view.report(incident.peer).is_some_and(|it| it.checks.keys().any(is_disk));
+        may_follow || self.ledger.open_incidents().any(|it| self.is_disk_of(it, incident))
+    }
+
+    /// Whether the first incident is about the disk that the service of the second one needs.
+    pub(super) fn is_disk_of(&self, disk: &Incident, service: &Incident) -> bool {
+        let cause = || self.details_of(service).shared_cause;
+        disk.peer == service.peer
+            && self.is_about_disk(disk)
+            && !self.is_about_disk(service)
+            && cause().is_some_and(|it| Some(it) == self.details_of(disk).shared_cause)
+    }
+
+    pub(super) fn is_about_disk(&self, incident: &Incident) -> bool {
+        self.probe_of(incident).is_some_and(|it| matches!(it, Probe::Disk(_)))
+    }
+
+    fn probe_of(&self, incident: &Incident) -> Option<&Probe> {
+        Some(&self.ledger.check_for(incident.peer, incident.trigger.check()?)?.probe)
+    }
+
     fn is_about_work(&self, incident: &Incident) -> bool {
-        let check =
-            incident.trigger.check().and_then(|it| self.ledger.check_for(incident.peer, it));
-        check.is_some_and(|it| matches!(it.probe, Probe::Work(_)))
+        self.probe_of(incident).is_some_and(|it| matches!(it, Probe::Work(_)))
     }
 }

@@ -10,7 +10,7 @@ use crate::{
     ledger::incident::Incident,
     types::{
         document_key::DocumentKind,
-        healing::{LeftDown, RepairClaim, RepairKind},
+        healing::{LeftDown, Relief, RepairClaim, RepairKind},
         report::SharedCause,
     },
 };
@@ -20,7 +20,21 @@ pub fn repair_claim(context: &AgentContext, incident: &Incident) -> Option<Repai
     incident.needs_approval().filter(|_| incident.ladder().is_none())?;
     let (step, details) = (incident.next_step()?, context.details_of(incident));
     let repair = repair_kind(step)?;
+    let of_shortage = |repair, service: &str| {
+        Some(RepairClaim { service: service.to_owned(), repair, edit: None, prevents_start: false })
+    };
     let (is_wanted, service) = match (repair, &details.shared_cause) {
+        (RepairKind::Cleanup, Some(SharedCause::Disk(mount)))
+            if details.relief == Some(Relief::Cleanup { is_routine: true }) =>
+        {
+            return of_shortage(repair, mount);
+        }
+        (RepairKind::Cleanup | RepairKind::Leak, _) => return None,
+        (RepairKind::Restart, _)
+            if details.relief == Some(Relief::Leak) && is_for_backend(step) =>
+        {
+            return of_shortage(RepairKind::Leak, &details.restart_of);
+        }
         (RepairKind::Undo, Some(SharedCause::Service(owner))) => (false, owner),
         (RepairKind::Undo, _) => (false, &details.service),
         (RepairKind::Restart, _) => (
@@ -53,12 +67,13 @@ pub fn approvals_in_place_of_a_person(
 }
 
 impl AgentContext {
-    /// The standing approvals for this kind of step, as this host has verified them in its own document.
+    /// The standing approvals for this kind of step, as this host has verified them in the documents.
     pub(super) fn signed_approvals(&self, incident: &Incident, step: u32) -> Vec<StandingApproval> {
         let repair = incident.step(step).and_then(repair_kind);
         let own = self.signed_document(self.info.id, DocumentKind::Host, &self.info.name);
-        let own = own.and_then(Document::as_host).filter(|_| incident.peer == self.info.id);
-        let all = own.into_iter().flat_map(|it| &it.standing_approvals);
-        all.filter(|it| Some(it.repair) == repair).cloned().collect()
+        let own = own.and_then(Document::as_host).map(|it| &it.standing_approvals);
+        let all = own.into_iter().chain(self.signed_settings().map(|it| &it.standing_approvals));
+        let fitting = all.flatten().filter(|it| Some(it.repair.of_step()) == repair);
+        fitting.filter(|_| incident.peer == self.info.id).cloned().collect()
     }
 }

@@ -3,7 +3,10 @@
 use super::{Agent, WorkOrder, context::AgentContext, leader::notification_facts::Content};
 use crate::{
     agent::standing_approvals::repair_claim,
-    document::{Probe, repair::is_for_backend},
+    document::{
+        Probe,
+        repair::{RepairAction, is_for_backend},
+    },
     formats::{orders, records::limited_to},
     ledger::{
         incident::{Incident, NotificationKind},
@@ -12,6 +15,7 @@ use crate::{
     record::{Record, operator_command::Approval},
     story::Lines,
     types::{
+        healing::Relief,
         id::{Labels, Name, PeerId},
         refusal::Refusal,
         report::Server,
@@ -22,6 +26,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const NOTHING_TO_UNDO: &str = "no change was found that could be undone";
 const SEARCHING: &str = "the host is busy, and still looks for a change that could be undone";
+const SURVEYING: &str = "the host still looks for what fills the disk";
+const NOTHING_TO_CLEAN: &str = "no logs or unused images would make enough room";
+const NOTHING_TO_BLOCK: &str = "no few addresses flood it";
+const LACKS_ROOM: &str = "its disk is full";
 
 impl AgentContext {
     /// Goes back to an undo that was skipped or declined, if the host has found another change since.
@@ -73,9 +81,24 @@ impl AgentContext {
         {
             return Some(Err(Refusal::LocalPolicy { why: SEARCHING.to_owned() }));
         }
-        let why = match lacks_undo {
-            true => NOTHING_TO_UNDO.to_owned(),
-            false => self.why_no_restart(incident, next, &details, at)?,
+        let why = match (next.repair().map(|it| it.action), details.relief) {
+            _ if lacks_undo => NOTHING_TO_UNDO.to_owned(),
+            (Some(RepairAction::Cleanup), Some(Relief::Cleanup { .. }))
+            | (Some(RepairAction::Block), Some(Relief::Block)) => return None,
+            (Some(RepairAction::Cleanup | RepairAction::Block), _) if next.approve.is_none() => {
+                return None;
+            }
+            (Some(RepairAction::Cleanup), _) if details.is_searching => {
+                return Some(Err(Refusal::LocalPolicy { why: SURVEYING.to_owned() }));
+            }
+            (Some(RepairAction::Cleanup), _) => NOTHING_TO_CLEAN.to_owned(),
+            (Some(RepairAction::Block), _) => NOTHING_TO_BLOCK.to_owned(),
+            (Some(RepairAction::Start | RepairAction::Restart), _)
+                if next.approve.is_some() && self.waits_for_room(incident, at) =>
+            {
+                return Some(Err(Refusal::LocalPolicy { why: LACKS_ROOM.to_owned() }));
+            }
+            _ => self.why_no_restart(incident, next, &details, at)?,
         };
         // Without a further step, people would be notified now.
         if let Err(refusal @ Refusal::Maintenance { .. }) =
@@ -116,12 +139,13 @@ impl Agent {
         healthy.max_by_key(|(_, member)| likeness(&member.labels)).map(|(peer, _)| peer)
     }
 
-    /// Whether the host of this incident may know its cause: it is about a service or a disk, and that host is up.
+    /// Whether the host of this incident may know its cause: it is about a service, a disk or the memory, and that host is up.
     pub fn may_have_diagnosis(&self, incident: &Incident) -> bool {
         let ledger = self.ledger();
         let check = incident.trigger.check().and_then(|name| ledger.check_for(incident.peer, name));
         let is_local = check.is_some_and(|check| {
-            let is_about_host = matches!(check.probe, Probe::Disk(_)) || check.probe.is_learned();
+            let is_about_host = matches!(check.probe, Probe::Disk(_) | Probe::Memory(_))
+                || check.probe.is_learned();
             check.from.is_none() && (is_about_host || check.service.is_some())
         });
         is_local

@@ -40,7 +40,7 @@ pub fn is_step_for_another_fault(incident: &Incident, entry: &TimelineEntry) -> 
     incident.step(place).is_some_and(|step| {
         let is_missed = incident.state == IncidentState::HandedOver
             && step.approve.is_some()
-            && !step.is_undo();
+            && !step.names_offer();
         step.is_built_in_repair() && !is_missed
     })
 }

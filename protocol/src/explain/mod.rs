@@ -135,7 +135,7 @@ pub fn line(ledger: &Ledger, incident: &Incident, line: &TimelineEntry) -> Strin
         Fact::Denied(place, operator, reason) => {
             format!("step {} is denied by operator {operator}: {reason}", step(incident, *place))
         }
-        Fact::ApprovedInBrowser(name) if incident.next_step().is_some_and(|step| step.is_undo()) => format!(
+        Fact::ApprovedInBrowser(name) if incident.next_step().is_some_and(|step| step.names_offer()) => format!(
             "{name} approved in a browser; the step also needs the command in `hearten incident explain {}`",
             incident.id
         ),

@@ -9,7 +9,7 @@ use crate::{
 /// The text of a refusal. The approval of an undo must name the change, which only its host knows.
 pub(super) fn reason(incident: &Incident, refusal: &Refusal) -> String {
     if let Refusal::AwaitingApproval { incident: id, step, until } = refusal
-        && incident.step(*step).is_some_and(|step| step.is_undo())
+        && incident.step(*step).is_some_and(|step| step.names_offer())
     {
         return format!(
             "step {} of {id} waits for approval until {until}: use the command in `hearten incident explain {id}`, or `hearten deny {id}`",

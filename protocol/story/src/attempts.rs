@@ -13,6 +13,10 @@ pub enum StepName {
     Restart,
     Undo,
     Own(String),
+    /// The cleanup that asks no one.
+    Caches,
+    Cleanup,
+    Block,
 }
 
 impl fmt::Display for StepName {
@@ -21,6 +25,9 @@ impl fmt::Display for StepName {
             Self::Start => f.write_str("a start"),
             Self::Restart => f.write_str("a restart"),
             Self::Undo => f.write_str("the undo"),
+            Self::Caches => f.write_str("the cleanup of caches"),
+            Self::Cleanup => f.write_str("the cleanup"),
+            Self::Block => f.write_str("the block"),
             Self::Own(name) => write!(f, "step \"{name}\""),
         }
     }

@@ -39,7 +39,7 @@ pub use lines::{Lines, whole_seconds};
 pub use next::{Advice, Next, Question, SharedQuestion, StandingApprovalNote};
 use protocol_types::{id::IncidentId, numbered, shared_change::EditId};
 pub use remark::Remark;
-pub use remedy::{ManualStep, Remedy, UndoOffer};
+pub use remedy::{ManualStep, Offer, Remedy};
 pub use risk::RiskStory;
 pub use words::short_name;
 

@@ -92,6 +92,7 @@ pub enum Advice {
     Manager(String),
     /// With the name of a check that no runbook covers.
     Check(String),
+    Flood,
 }
 
 impl Advice {
@@ -125,7 +126,8 @@ impl Advice {
             Self::Manager(_) => "Start that manager, because Hearten can't",
             Self::NoStepLeft => "No step is left",
             Self::Unclear => "Nothing is repaired without a clear result",
-            Self::FreeSpace => "Free some space there, because Hearten deletes none of your files",
+            Self::FreeSpace => "Free some space there, because Hearten deletes no data",
+            Self::Flood => "No restart helps: limit that traffic in front of the host, or add capacity",
             Self::Machine => "Nothing can be done from here: check its power and its network",
             Self::Agent => "Run `systemctl status hearten` there",
             Self::ShutDown => "Hearten does not start a host that was shut down",
@@ -161,6 +163,11 @@ impl Story {
                 Some(only) if shown == Some(only) => "undo that change".to_owned(),
                 Some(_) | None => offer.action.clone(),
             },
+            (StepName::Cleanup | StepName::Block, Some(Remedy::Relief(offer))) => {
+                offer.action.clone()
+            }
+            (StepName::Cleanup, _) => "remove logs or images".to_owned(),
+            (StepName::Block, _) => "block the flood".to_owned(),
             (StepName::Undo, _) => "undo the change".to_owned(),
             (StepName::Start, _) => format!("start {service}"),
             (StepName::Restart, _) if self.findings.causes.iter().any(is_down) => {
@@ -179,7 +186,7 @@ impl Story {
     pub(crate) fn next_line(&self, shown: Option<&str>) -> String {
         let step = match &self.findings.remedy {
             Some(Remedy::Manual { step, .. }) => step.as_ref(),
-            Some(Remedy::Undo(_)) | None => None,
+            Some(Remedy::Undo(_) | Remedy::Relief(_)) | None => None,
         };
         let manual = step.and_then(|it| it.sentence(&self.effect.host));
         sentences([match &self.next {
@@ -209,7 +216,8 @@ impl Story {
     pub fn risks(&self) -> Vec<String> {
         let Next::Question(question) = &self.next else { return Vec::new() };
         let reason = question.reason.iter().map(|it| format!("Hearten asks first, because {it}"));
-        let of_undo = match &self.findings.remedy {
+        let of_offer = match &self.findings.remedy {
+            Some(Remedy::Relief(offer)) => [&offer.risks[..], &offer.effects].concat(),
             _ if !question.is_undo => Vec::new(),
             Some(Remedy::Undo(offer)) => [&offer.risks[..], &offer.effects].concat(),
             Some(Remedy::Manual { .. }) | None => {
@@ -217,11 +225,16 @@ impl Story {
                 hints.map(Cause::to_string).collect()
             }
         };
-        reason.chain(of_undo).collect()
+        reason.chain(of_offer).collect()
     }
 }
 
 impl Question {
+    /// Whether its approval must name what the host has offered.
+    pub const fn names_offer(&self) -> bool {
+        self.is_undo || matches!(self.step, StepName::Cleanup | StepName::Block)
+    }
+
     /// What `hearten approve --change` must name. `None` if the host has not said what it would undo.
     pub fn change_to_approve(&self) -> Option<String> {
         let own = Some(self.change.clone()).filter(|it| !it.is_empty());
@@ -240,7 +253,7 @@ impl Question {
     fn command(&self, story: &Story) -> String {
         let id = story.incident;
         match self.change_to_approve() {
-            _ if !self.is_undo => format!("`hearten approve {id}`"),
+            _ if !self.names_offer() => format!("`hearten approve {id}`"),
             Some(change) => format!("`hearten approve {id} --change {change}`"),
             None => format!("See `hearten incident explain {id}`."),
         }

@@ -1,21 +1,23 @@
-//! The way back from a change, or why there is none.
+//! The way back from a change, or why there is none, and the way out of a shortage.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Remedy {
-    Undo(UndoOffer),
+    Undo(Offer),
     /// No undo is offered. `why` can be empty if the step says it all.
     Manual {
         why: String,
         step: Option<ManualStep>,
     },
+    /// Against a full disk, a leak or a flood.
+    Relief(Offer),
 }
 
 /// An approval covers only what its question has shown.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct UndoOffer {
+pub struct Offer {
     /// All that it would touch, such as `restore /etc/a and remove /etc/b`.
     pub action: String,
     /// Set if it takes back the change of this one path or container, and touches nothing else.
@@ -39,13 +41,14 @@ pub enum ManualStep {
 }
 
 impl Remedy {
-    pub const fn is_undo_without_risk(&self) -> bool {
-        matches!(self, Self::Undo(offer) if offer.risks.is_empty())
+    pub const fn is_offer_without_risk(&self) -> bool {
+        matches!(self, Self::Undo(offer) | Self::Relief(offer) if offer.risks.is_empty())
     }
 
     pub(crate) fn texts(&mut self, items_max: usize) -> Vec<&mut String> {
         match self {
-            Self::Undo(UndoOffer { action, only, risks, effects, details }) => {
+            Self::Undo(offer) | Self::Relief(offer) => {
+                let Offer { action, only, risks, effects, details } = offer;
                 details.truncate(items_max);
                 effects.truncate(items_max);
                 // No risk may get lost, so further ones join the last.
@@ -89,8 +92,11 @@ impl ManualStep {
 impl fmt::Display for Remedy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let all = match self {
-            Self::Undo(UndoOffer { action, risks, effects, details, .. }) => {
+            Self::Undo(Offer { action, risks, effects, details, .. }) => {
                 [&[format!("An undo would {action}")][..], risks, effects, details].concat()
+            }
+            Self::Relief(Offer { action, risks, effects, .. }) => {
+                [&[format!("Hearten can {action}")][..], risks, effects].concat()
             }
             Self::Manual { why, step } => {
                 let why = (!why.is_empty()).then(|| format!("No undo is offered, because {why}"));

@@ -3,7 +3,7 @@ use protocol_types::{healing::EarlierOutages, id::IncidentId};
 
 const PATH: &str = "/etc/nginx/shop.conf";
 
-fn asked(causes: Vec<Cause>, offer: UndoOffer) -> Story {
+fn asked(causes: Vec<Cause>, offer: Offer) -> Story {
     let question = Question {
         step: StepName::Undo,
         is_undo: true,
@@ -42,12 +42,8 @@ fn edit() -> Cause {
     })
 }
 
-fn restore() -> UndoOffer {
-    UndoOffer {
-        action: format!("restore {PATH}"),
-        only: Some(PATH.to_owned()),
-        ..UndoOffer::default()
-    }
+fn restore() -> Offer {
+    Offer { action: format!("restore {PATH}"), only: Some(PATH.to_owned()), ..Offer::default() }
 }
 
 fn logged(line: &str) -> Cause {
@@ -136,7 +132,7 @@ fn long_error_keeps_its_beginning_and_its_reason_within_the_budget() {
 #[test]
 fn question_lists_what_the_cause_has_not_named_and_no_risk_is_cut() {
     let risk = "That gives www-data access again ".repeat(20);
-    let offer = UndoOffer { risks: vec![risk.clone()], ..restore() };
+    let offer = Offer { risks: vec![risk.clone()], ..restore() };
     let lines = asked(vec![logged("denied")], offer).lines();
     assert!(lines.next.starts_with(&format!("Restore {PATH}? ")), "{lines:?}");
     assert!(lines.text().contains(&risk) && lines.cause == "Log: denied.", "{lines:?}");
@@ -186,7 +182,7 @@ fn mask_reaches_each_text_of_a_host() {
         Cause::Unrecorded(vec![secret()]),
     ];
     let all = || vec![secret(); 20];
-    let offer = UndoOffer {
+    let offer = Offer {
         action: secret(),
         only: Some(secret()),
         risks: all(),

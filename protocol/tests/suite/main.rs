@@ -103,6 +103,7 @@ mod server_checks;
 mod service_hours;
 mod settling;
 mod shared_changes;
+mod shortages;
 mod slices;
 mod stable_selection;
 mod statistics;

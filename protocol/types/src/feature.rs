@@ -110,6 +110,8 @@ features! {
     OneVerdict = 10,
     /// Hosts send their findings as types, and the log keeps the story of an incident and its urgency. Incidents count up by one.
     Stories = 10,
+    /// A host offers a cleanup, the restart of a service that leaks, or the block of a flood.
+    Shortages = 10,
 }
 
 impl Format {

@@ -50,7 +50,34 @@ word_enum! {
         /// It also starts a service that no one has stopped.
         Restart = "restart",
         Undo = "undo",
+        /// Of logs and unused images.
+        Cleanup = "cleanup",
+        /// The restart of a service that is about to take all memory.
+        Leak = "leak",
     }
+}
+
+impl RepairKind {
+    /// Whether one standing approval can cover it for all disks or services.
+    pub const fn is_for_shortage(self) -> bool {
+        matches!(self, Self::Cleanup | Self::Leak)
+    }
+
+    /// The kind of the step that carries it out.
+    pub const fn of_step(self) -> Self {
+        if matches!(self, Self::Leak) { Self::Restart } else { self }
+    }
+}
+
+/// What a host offers against a shortage. Its diagnosis has the details.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Relief {
+    /// A standing approval only covers a routine one.
+    Cleanup {
+        is_routine: bool,
+    },
+    Leak,
+    Block,
 }
 
 /// What a step would do, in the terms of a standing approval. The worker compares that with its own findings again.

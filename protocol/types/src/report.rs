@@ -1,7 +1,7 @@
 //! What a health report says about services, beyond the verdicts of their checks.
 
 use super::{
-    healing::{EarlierOutages, LeftDown},
+    healing::{EarlierOutages, LeftDown, Relief},
     risk::Risk,
     service_status::ServiceStatus,
     shared_change::{EditId, Packages},
@@ -79,6 +79,11 @@ numbered! {
         34 => lacks_manager: bool, since Stories;
         /// It fails, but is a part of the system that no client and no other service is known to need.
         35 => serves_only_its_host: bool, since Stories;
+        36 => relief: Option<Relief>, since Shortages;
+        /// The disk is nearly full, but it doesn't fill up fast.
+        37 => has_time: bool, since Shortages;
+        /// A flood of traffic explains the failure.
+        38 => is_flooded: bool, since Shortages;
     }
 }
 

@@ -1,6 +1,6 @@
 //! The result of the search for the cause of a failure.
 
-use crate::{ReasonToAsk, RestartFindings};
+use crate::{ReasonToAsk, RestartFindings, shortage::ReliefPlan};
 use protocol_changes::{Basis, Diagnosis, Undo};
 use protocol_story::{Cause, HostFindings};
 use protocol_types::{
@@ -48,9 +48,16 @@ pub struct Explanation {
     pub awaits_backend: bool,
     /// When the check has last passed, and when it has first failed.
     pub times: (Timestamp, Timestamp),
+    pub relief: Option<ReliefPlan>,
+    pub is_flooded: bool,
 }
 
 impl Explanation {
+    /// Whether a question may rest on it.
+    pub(crate) const fn has_offer(&self) -> bool {
+        !self.undo.is_empty() || self.relief.is_some()
+    }
+
     /// Whether it offers the undo that an approval names: by its digest, or by the ID that all hosts share.
     pub fn offers(&self, approved: &str) -> bool {
         let is_shared = EditId::parse(approved).is_some_and(|it| self.edit == Some(it));
@@ -105,6 +112,7 @@ impl Explanation {
         Self {
             diagnosis: Diagnosis { findings, ..Diagnosis::default() },
             undo: Vec::new(),
+            relief: None,
             edit: None,
             is_plain_edit: false,
             packages: Packages::new(),

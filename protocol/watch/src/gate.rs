@@ -26,6 +26,8 @@ pub enum Wish {
     Reload,
     /// The reload or restart with which an undo ends.
     LoadUndo,
+    /// The restart of a service that may still serve, so that it gives its memory back.
+    FreeMemory,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -198,6 +200,7 @@ impl Case {
             Wish::Restart => return self.restart(),
             Wish::Reload => self.reload()?,
             Wish::LoadUndo => self.loads_nothing()?,
+            Wish::FreeMemory => self.free_memory()?,
         }
         Ok(Permit::Wish)
     }
@@ -292,6 +295,27 @@ impl Case {
         ask_if(!last.is_free_to_act || !last.is_same_run, ReasonToAsk::TakenOver)?;
         ask_about(&last.recovery, |it| it)?;
         Ok(Permit::Wish)
+    }
+
+    /// No proof is possible that it loses nothing, so it always needs an approval.
+    fn free_memory(&self) -> Result<(), Halt> {
+        let evidence = &self.evidence;
+        self.in_state(
+            !is_untouchable(self.state) && matches!(self.facts.phase, Phase::Running(_)),
+        )?;
+        ask_if(self.consent == Consent::None, ReasonToAsk::MayServe)?;
+        if self.consent == Consent::Person {
+            return Ok(());
+        }
+        ask_if(self.history.is_database, ReasonToAsk::Data)?;
+        ask_if(self.was_paused, ReasonToAsk::WorkedOn)?;
+        self.is_meant_to_run()?;
+        self.loads_nothing()?;
+        ask_if(evidence.tenants.get(Question::Tenants)?.is_some(), ReasonToAsk::RunsOthers)?;
+        ask_about(evidence.rivals.get(Question::Rivals)?, ReasonToAsk::Rival)?;
+        ask_about(evidence.start_risk.get(Question::StartRisk)?, ReasonToAsk::StartMayFail)?;
+        let last = evidence.last_look.get(Question::LastLook)?;
+        ask_if(!last.is_free_to_act || !last.is_same_run, ReasonToAsk::TakenOver)
     }
 
     /// A reload cuts nothing.

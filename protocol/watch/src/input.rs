@@ -72,8 +72,8 @@ pub enum Input {
     Repaired {
         check: Name,
     },
-    /// An approved undo no longer fits the host, so the next question needs a new search.
-    UndoDeclined {
+    /// An offer was carried out, or no longer fits the host. So the next question needs a new search.
+    OfferEnded {
         check: Name,
         incident: u64,
     },

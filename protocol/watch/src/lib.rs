@@ -17,6 +17,7 @@
 //! - `gate` decides about each `step` that starts, restarts or reloads, or gives a `reason_to_ask`. `healing` has the proof that a service
 //!   fails all its clients. `progress`, `hanging_requests` and `traffic` find the signs of work.
 //! - `risks` finds the faults that a boot, a date or a full disk will show.
+//! - [`shortage`] says who takes the space or the memory, who floods a port, and what helps.
 //! - `past` remembers how earlier outages have ended.
 //! - `watch` has the entry, `Watch::handle(now, input)`.
 
@@ -51,6 +52,7 @@ mod rules;
 mod sample;
 mod search;
 mod service;
+pub mod shortage;
 mod step;
 mod suspect;
 mod swarm;

@@ -1,6 +1,8 @@
 //! Decides whether a start or a restart can help, once the cause of a failure is known. The `gate` decides about each step.
 
-use crate::{Target, reason_to_ask::ReasonToAsk, search::restart::RestartFindings};
+use crate::{
+    Target, reason_to_ask::ReasonToAsk, search::restart::RestartFindings, shortage::ReliefPlan,
+};
 use protocol_changes::Basis;
 use protocol_types::{
     report::{CheckDetails, SharedCause},
@@ -58,4 +60,13 @@ pub(crate) fn fit_restart(
     let fits =
         found.filter(|it| matches!(it.reason_to_ask, None | Some(ReasonToAsk::StartingBackend(_))));
     details.restart_of = fits.map(|it| it.suspect.id.name.clone()).unwrap_or_default();
+}
+
+/// Only the runbook of a site can block a flood.
+pub(crate) fn fit_relief(details: &mut CheckDetails, target: Target, plan: Option<&ReliefPlan>) {
+    let plan = plan.filter(|it| target == Target::Site || !matches!(it, ReliefPlan::Block(_)));
+    details.relief = plan.and_then(ReliefPlan::summary);
+    if let Some(ReliefPlan::Restart { service, .. }) = plan {
+        service.clone_into(&mut details.restart_of);
+    }
 }

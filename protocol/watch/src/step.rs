@@ -38,7 +38,7 @@ impl Step {
         let runs = matches!(self.facts.phase, Phase::Running(_));
         let restart_if = |holds| if holds { Wish::Restart } else { Wish::Start };
         match kind {
-            _ if matches!(wish, Wish::Reload | Wish::LoadUndo) => (wish, false),
+            _ if matches!(wish, Wish::Reload | Wish::LoadUndo | Wish::FreeMemory) => (wish, false),
             ServiceKind::Container(_) if heals && !is_approved => (Wish::Restart, true),
             ServiceKind::Container(_) => (restart_if(runs && is_approved), false),
             // An approved restart also starts a program that is down.

@@ -42,13 +42,16 @@ impl Watch {
             |it: &Inquiry| !matches!(it.found.shared_cause, Some(SharedCause::Disk(_)));
         let recent = check.and_then(|it| self.inquiry(it)).filter(is_complete);
         let recent = recent.filter(|it| now < it.found_at + FRESH_FOR).map(|it| it.found);
+        let is_offered =
+            check.and_then(|it| self.inquiry(it)).is_some_and(|it| it.found.relief.is_some())
+                || recent.as_ref().is_some_and(Explanation::has_offer);
         let is_fresh =
             self.told().searched_at.get(&incident).is_some_and(|at| now < *at + FRESH_FOR);
-        let told = self.told().explanation(incident).filter(|told| match told.undo.is_empty() {
-            // The leader asks for an undo as soon as the check has found one.
-            true => is_fresh && recent.as_ref().is_none_or(|it| it.undo.is_empty()),
-            // The question must stay the same until a file changes.
-            false => told.is_careful,
+        let told = self.told().explanation(incident).filter(|told| match told.has_offer() {
+            // The leader asks as soon as the check has found something to offer.
+            false => is_fresh && !is_offered,
+            // The question must stay the same until a file changes, or its step has run.
+            true => told.is_careful,
         });
         Recall { told, recent }
     }
@@ -60,7 +63,7 @@ impl Recall {
     /// An outdated offer does no harm, because an undo first verifies that nothing has changed again.
     pub fn without_search(told: Option<Explanation>, recent: Option<Explanation>) -> Self {
         let is_enough = |told: &Explanation| {
-            !told.undo.is_empty() || recent.as_ref().is_none_or(|it| it.undo.is_empty())
+            told.has_offer() || !recent.as_ref().is_some_and(Explanation::has_offer)
         };
         Self { told: told.filter(is_enough), recent }
     }
@@ -103,7 +106,7 @@ impl Told {
         self.searched_at.insert(incident, now);
         // The lines of a log that explain a long outage may be gone by now.
         let is_empty = new.findings.causes.iter().all(Cause::is_hint) && new.change.is_empty();
-        if is_empty && self.explanations.get(&incident).is_some_and(|it| it.undo.is_empty()) {
+        if is_empty && self.explanations.get(&incident).is_some_and(|it| !it.has_offer()) {
             return false;
         }
         let weight = (explanation.basis == Basis::Proof, !new.differences.is_empty());
@@ -161,7 +164,7 @@ mod tests {
         );
         assert_eq!(cause(&watch, FRESH_FOR * 100).as_deref(), Some("edit"));
         let check = Name::parse("shop").unwrap();
-        tell(&mut watch, Input::UndoDeclined { check, incident: 7 });
+        tell(&mut watch, Input::OfferEnded { check, incident: 7 });
         assert_eq!(cause(&watch, Duration::ZERO), None);
     }
 

@@ -293,6 +293,7 @@ fn host_request(call: &Call) -> Option<HostRequest> {
         HostRequest::PauseQuietly(pause.clone()),
         HostRequest::ChangePause(PauseChange { pause, is_quiet, caller, ends_all }),
         HostRequest::Risks,
+        HostRequest::Use { host: String::new() },
         HostRequest::Trial(node_api::host_requests::TrialRequest::HasEnded {
             id: Default::default(),
         }),
@@ -361,6 +362,7 @@ fn agent_accepts_only_the_hosts_in_the_table() -> Result<()> {
                     PeerRequest::Describe(Default::default()),
                     PeerRequest::ReadLog(Default::default()),
                     PeerRequest::Socket(Default::default()),
+                    PeerRequest::Use(Default::default()),
                 ];
                 let escaped = escaped.into_iter().find(|one| one.call() == *call);
                 let request = escaped.or_else(|| plain_variant::<Ask>(call.name).ok());

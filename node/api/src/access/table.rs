@@ -65,7 +65,7 @@ calls! {
             Operator(Admin) => ChangeTrust ChangeOperators Recover,
         }
         Control: HostRequest {
-            Group => OwnHolds Settle Service,
+            Group => OwnHolds Settle Service Use,
             Owner => UpdateTurn PauseQuietly PreviewUndo Undo Trial Risks ChangePause OwnLog,
             Operator(Viewer) => ReadLog,
         }
@@ -85,7 +85,7 @@ calls! {
                 Confirm NewestStart AuditCheckpoint AuditActions AuditRejections Epoch Clocks
                 Upgrade BinaryPart MissingSecrets Inventory RunCheck StepOutput History
                 OrderedEvidence Invitation Uplink AllUplinks ProbeFar LookUp Connect Survey Diagnose
-                Inviting Compare TakeTurn Describe ReadLog Socket,
+                Inviting Compare TakeTurn Describe ReadLog Socket Use,
             Voter => Cause KeepDrill OwnUplinks ProposeFor ExpectEntry Deliver,
         }
     ]
@@ -100,7 +100,7 @@ calls! {
         Operator(Admin) => ChangeTrust ChangeOperators Invite InviteEverywhere,
         NoOne => Leave RepairAudit Ledger RecoverySurvey Recover Upgrade PauseHost RunCheck
             OwnHolds Settle UpdateTurn PauseQuietly PreviewUndo Undo Trial Risks ChangePause Service
-            OwnLog ReadLog,
+            OwnLog ReadLog Use,
     }
     Http {
         Anyone => "GET /" "GET /ping" "GET /livez" "GET /readyz" "GET /style.css" "GET /live.js"

@@ -3,6 +3,7 @@
 use node_changes::Diagnosis;
 use protocol::{
     ledger::{Ledger, incident::Incident, shared_undos::rules::SharedUndo},
+    story::Remedy,
     types::{id::IncidentId, shared_change::EditId, time::Timestamp},
 };
 use serde::{Deserialize, Serialize};
@@ -12,8 +13,11 @@ pub struct CauseView {
     pub text: String,
     /// While the incident asks for an undo, only those that it would take back.
     pub differences: Vec<DifferenceView>,
-    /// The digest for `hearten approve --change`, while the incident asks for an undo.
+    /// The digest for `hearten approve --change`, while the incident asks about an undo, a cleanup or a block.
     pub change: Option<String>,
+    /// Whether its host offers something against a shortage, and no undo.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_relief: bool,
     /// The approval that undoes this change on all hosts that ask about it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shared: Option<SharedUndoView>,
@@ -44,11 +48,13 @@ impl CauseView {
     /// `None` if the host has nothing to say.
     pub fn of(incident: &Incident, diagnosis: Diagnosis) -> Option<Self> {
         let text = Some(diagnosis.text()).filter(|text| !text.is_empty())?;
-        let change = Some(diagnosis.change).filter(|it| !it.is_empty() && incident.asks_for_undo());
+        let is_relief = matches!(diagnosis.findings.remedy, Some(Remedy::Relief(_)));
+        let change =
+            Some(diagnosis.change).filter(|it| !it.is_empty() && incident.asks_about_offer());
         let shown = diagnosis.differences.into_iter().filter(|it| it.is_undone || change.is_none());
         let differences =
             shown.map(|it| DifferenceView { title: it.title, lines: it.lines }).collect();
-        Some(Self { text, differences, change, shared: None })
+        Some(Self { text, differences, change, is_relief, shared: None })
     }
 
     #[must_use]

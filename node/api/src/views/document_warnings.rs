@@ -48,6 +48,13 @@ pub(super) fn warnings(
     for parsed in sources.iter().filter_map(|source| parse(source).ok()).flatten() {
         if let Document::Runbook(runbook) = &parsed.document {
             let mut missing = missing_facts(ledger, runbook, after);
+            let blocks = runbook
+                .steps
+                .iter()
+                .filter(|it| it.names_offer() && !it.is_undo() && it.approve.is_none());
+            missing.extend(blocks.map(|it| {
+                format!("step \"{}\" never runs, because a block needs \"approve\"", it.name)
+            }));
             let unasked = runbook.steps.iter().filter(|it| it.is_undo() && it.approve.is_none());
             missing.extend(unasked.map(|step| {
                 format!(

@@ -104,6 +104,9 @@ pub struct NextStep {
     /// Whether it undoes a change, which its approval has to name.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub undoes: bool,
+    /// Whether its approval has to name what the host offers, as for an undo, a cleanup or a block.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needs_change: bool,
     /// What `hearten approve --always` would sign.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(skip)]
@@ -152,6 +155,7 @@ impl IncidentRow {
                 step: plan.step,
                 does: plan.does,
                 undoes: step.is_undo(),
+                needs_change: step.names_offer(),
                 standing_approval: super::standing_approvals::ApprovalSubject::of(agent, incident),
                 by: plan.by.to_owned(),
                 target,

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApprovalSubject {
     pub service: String,
-    /// `restart` or `undo`.
+    /// `restart`, `undo`, `cleanup` or `leak`.
     pub repair: String,
     /// The only difference that an undo may take back.
     pub change: Option<String>,
@@ -52,7 +52,7 @@ impl StandingApprovalRow {
     pub(super) fn all(agent: &Agent, at: Timestamp) -> Vec<Self> {
         let ledger = agent.ledger();
         let rows = ledger.roster().members().flat_map(|(peer, member)| {
-            standing_approvals_of(ledger, peer).iter().map(move |one| {
+            standing_approvals_of(ledger, peer).map(move |one| {
                 let (used, suspension) = usage_of(ledger, peer, one, at);
                 Self {
                     host: member.info().name.to_string(),

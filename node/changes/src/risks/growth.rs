@@ -4,11 +4,9 @@ use super::{
     look::{Look, blocking},
     running::Running,
 };
-use crate::holders;
 use node_system::{
     HostError, HostResult,
-    facts::{FRESH, filesystems::Filesystem, load::memory_use, mounts},
-    managers::engines::listing,
+    facts::{filesystems::Filesystem, load::memory_use, mounts},
     services::usage::memory_of,
 };
 use protocol::types::{risk::Risk, time::Now};
@@ -80,7 +78,6 @@ impl Forecasts {
         let (facts, store, running) =
             (look.facts.clone(), look.changes.store.clone(), running.to_vec());
         let (disks, known) = (facts.filesystems().await.as_ref().clone()?, self.known.clone());
-        let containers = listing::all(&facts, FRESH).await;
         let measuring = blocking(move || {
             let (mut growth, _, mut saved_at) =
                 known.unwrap_or_else(|| (store.load(FILE), now, now));
@@ -94,23 +91,27 @@ impl Forecasts {
                 .flat_map(of_disk)
                 .chain(running.iter().map(|it| of_service(proc, it, available)));
             let all = all.filter(|it| it.limit > 0.0 && it.used >= SHARE_MIN * it.limit);
-            let risk = |(measure, left): (Measure, Duration)| {
-                let disk = disks.iter().find(|it| it.mount == measure.subject);
-                let grower = disk.and_then(|it| holders::of_space(proc, &disks, it, &[]));
-                let grower = grower
-                    .map(|it| holders::with_containers(it, containers.as_ref().as_ref().ok()));
-                measure.risk(left, grower.as_deref())
-            };
-            let risks = growth.note(all.collect(), wall).into_iter().map(risk).collect();
+            let short = growth.note(all.collect(), wall);
             if now >= saved_at + SAVE_EVERY {
                 saved_at = now;
                 if let Err(error) = store.save(FILE, &growth) {
                     tracing::info!(%error, "the trends of this host can't be saved");
                 }
             }
-            Ok::<_, HostError>((Some((growth, now, saved_at)), risks))
+            Ok::<_, HostError>((Some((growth, now, saved_at)), short))
         });
-        (self.known, self.risks) = measuring.await??;
+        let short;
+        (self.known, short) = measuring.await??;
+        self.risks.clear();
+        for (measure, left) in short {
+            let grower = match measure.resource {
+                Resource::Memory => None,
+                Resource::Space | Resource::Inodes => {
+                    Box::pin(look.changes.shortages.grower_on(look.facts, &measure.subject)).await?
+                }
+            };
+            self.risks.push(measure.risk(left, grower.as_deref()));
+        }
         Ok(self.risks.clone())
     }
 }
@@ -212,7 +213,7 @@ mod tests {
         );
         let expected = [
             ["/inodes will have no free inodes in about", "/inodes/sessions has"],
-            ["/space will be full in about", "/space/debug.log has"],
+            ["/space will be full in about", "/space has"],
             ["shop will run out of memory in about", "keeps growing"],
         ];
         for parts in expected {

@@ -184,7 +184,7 @@ pub(super) fn send_late_cause(daemon: &Daemon, id: IncidentId, text: &str) -> Re
 }
 
 /// The findings that people have last got.
-pub(super) fn told(daemon: &Daemon, id: IncidentId) -> Option<Explanation> {
+pub(crate) fn told(daemon: &Daemon, id: IncidentId) -> Option<Explanation> {
     daemon.host.facts.services().ask(|it| it.told().explanation(id.0))
 }
 

@@ -11,6 +11,7 @@ use protocol::{
     record::Trigger,
     types::{
         id::{IncidentId, Name},
+        numbered::Numbered,
         report::CheckDetails,
         service_status::ServiceStatus,
         verdict::Verdict,
@@ -29,17 +30,19 @@ const INVESTIGATE_WITHIN: Duration = Duration::from_secs(15);
 /// A slower search goes on in the background, and the undo waits for it this long.
 const SEARCH_WITHIN: Duration = Duration::from_secs(180);
 
-/// `None` for a check that is about neither a service nor a disk.
+/// `None` for a check that is about no service, disk or memory.
 pub(super) fn symptom(check: &Check, details: &CheckDetails, summary: &str) -> Option<Symptom> {
     let service = match check.watched_service() {
         Some(ServiceName::Unit(name) | ServiceName::Container(name)) => Some(name),
         None => Some(details.service.clone()).filter(|name| !name.is_empty()),
     };
     let disk = if let Probe::Disk(disk) = &check.probe { Some(disk.path.clone()) } else { None };
+    let is_of_memory = matches!(check.probe, Probe::Memory(_));
     let (check, summary) = (check.name.to_string(), summary.to_owned());
     let hangs = details.hangs
         || matches!(details.status, Some(ServiceStatus::Frozen | ServiceStatus::Busy));
-    (service.is_some() || disk.is_some()).then_some(Symptom {
+    (service.is_some() || disk.is_some() || is_of_memory).then_some(Symptom {
+        is_of_memory,
         check,
         summary,
         service,
@@ -86,6 +89,9 @@ pub(crate) async fn annotate(daemon: &Arc<Daemon>, check: &Check, judged: &mut J
             }
         }
     }
+    // The leader would claim a leak in its record, which an older voter can't read.
+    let offer = CheckDetails { relief: judged.details.relief, ..CheckDetails::default() };
+    judged.details.relief = offer.limited_to(daemon.agent().ledger().format()).relief;
     if judged.run.verdict == Verdict::Pass {
         daemon.checks.investigated.searches.lock().remove(name);
     }

@@ -6,6 +6,7 @@
 //! - `healthy_peer` compares a service that has never worked here with one that works elsewhere.
 //! - `evidence` masks the passwords of services in evidence.
 //! - `risks` reports the faults that do no harm yet.
+//! - `shortages` looks ahead for full disks and leaks, and carries out a cleanup or a block.
 //! - `undo` carries out `hearten repair undo`, `local_undo` does so for `hearten undo`, and `trial` for `hearten try`.
 //!   All three use `restoration`.
 
@@ -18,6 +19,7 @@ mod host_names;
 pub(crate) mod local_undo;
 mod restoration;
 pub(crate) mod risks;
+pub(crate) mod shortages;
 pub(crate) mod state;
 pub(crate) mod trial;
 pub(crate) mod undo;
@@ -43,7 +45,12 @@ pub(crate) async fn keep_recording(daemon: Arc<Daemon>) {
     let images =
         node_system::managers::engines::kept_images::keep_earlier_images(&daemon.host.facts);
     let packages = node_changes::package_keeper::keep_packages(&daemon.host.changes);
-    let all = futures::future::join4(
+    let shortages = futures::future::join(
+        shortages::keep_logs_short(&daemon),
+        shortages::keep_sampling_visitors(&daemon),
+    );
+    let all = futures::future::join5(
+        Box::pin(shortages),
         Box::pin(recording),
         Box::pin(risks),
         Box::pin(images),

@@ -16,6 +16,8 @@ pub(crate) struct Investigated {
     pub(super) incident_turn: tokio::sync::Mutex<()>,
     /// Held while a client on another host gets its answer.
     pub(super) client_turn: tokio::sync::Mutex<()>,
+    /// When each site with a flood has last failed.
+    pub(super) flooded: parking_lot::Mutex<BTreeMap<Name, std::time::Duration>>,
 }
 
 /// With the state and the time of the run that it has outlasted.

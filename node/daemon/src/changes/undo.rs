@@ -48,7 +48,7 @@ pub(crate) async fn run(
     let result = Box::pin(restore(daemon, incident, approved, check)).await;
     if matches!(result, Err(StepError::Declined { .. })) {
         let (check, incident) = (check.0.name.clone(), incident.0);
-        daemon.host.facts.services().tell(Input::UndoDeclined { check, incident });
+        daemon.host.facts.services().tell(Input::OfferEnded { check, incident });
     }
     result
 }
@@ -83,7 +83,7 @@ async fn restore(
         )))?;
     }
     if is_from_chat
-        && !offer.diagnosis.findings.remedy.as_ref().is_some_and(Remedy::is_undo_without_risk)
+        && !offer.diagnosis.findings.remedy.as_ref().is_some_and(Remedy::is_offer_without_risk)
     {
         return Err(StepError::declined("it has a risk here, so it needs the key of an operator"));
     }

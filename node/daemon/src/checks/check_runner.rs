@@ -1,6 +1,6 @@
 //! Runs the checks of this host, and passes the end of their services to the agent.
 
-use crate::{context::Daemon, steps::supervised_steps};
+use crate::{changes::shortages::look_ahead, context::Daemon, steps::supervised_steps};
 use node_agent::shared_agent::SharedAgent;
 use node_probes::{
     checks::{self, CheckRun, Judged, runs_program},
@@ -9,7 +9,7 @@ use node_probes::{
 use node_system::{environment::Environment, secrets::Secrets};
 use protocol::{
     agent::{Input, Observation, output::Variables},
-    document::{Check, Probe},
+    document::{Check, Probe, Runbook},
     record::Trigger,
     types::{id::Name, service_health::ServiceHealth, verdict::Verdict},
 };
@@ -94,6 +94,9 @@ pub(crate) async fn judge(daemon: &Daemon, check: &Check, mut variables: Variabl
         Some(&daemon.host.secrets),
     )
     .await;
+    if let Err(why) = Box::pin(look_ahead(daemon, check, &mut judged)).await {
+        tracing::debug!(check = %check.name, %why, "a check has no forecast");
+    }
     if check.watched_service().is_none()
         && let Some(launch) = launch_for(daemon, &check.name)
     {
@@ -104,10 +107,19 @@ pub(crate) async fn judge(daemon: &Daemon, check: &Check, mut variables: Variabl
 
 /// `Some` if a failure of this check makes this host start a service with a program of the user.
 pub(crate) fn launch_for(daemon: &Daemon, check: &Name) -> Option<Launch> {
+    with_runbook(daemon, check, |runbook| Launch::of(check, runbook))?
+}
+
+/// Looks at the runbook for a failure of this check.
+pub(crate) fn with_runbook<T>(
+    daemon: &Daemon,
+    check: &Name,
+    look: impl FnOnce(&Runbook) -> T,
+) -> Option<T> {
     let (agent, (since, summary)) = (daemon.agent(), Default::default());
     let failure = Trigger::Check { check: check.clone(), verdict: Verdict::Fail, since, summary };
     let (documents, labels) = (agent.ledger().documents_for(daemon.me), agent.context().labels());
-    Launch::of(check, documents.runbook_for(&failure, &labels)?)
+    documents.runbook_for(&failure, &labels).map(look)
 }
 
 fn add_secrets(secrets: &Secrets, check: &Check, variables: &mut Variables) -> Result<(), String> {

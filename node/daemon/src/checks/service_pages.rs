@@ -1,18 +1,23 @@
-//! Asks the host of a service for what its page shows, and answers such questions.
+//! Asks a host for what the page of a service shows, or for the owners of its disks, and answers such questions.
 
 use crate::{cluster::peer_client, context::Daemon, history::queries, outgoing};
 use futures::future::join_all;
 use node_api::{
     Exit, Failure,
-    peer_fields::{DescribeRequest, ReadLogRequest},
+    host_requests::HostUseView,
+    peer_fields::{DescribeRequest, ReadLogRequest, UseRequest},
     peer_messages::{PeerRequest, PeerResponse},
     views::{
+        find_peer,
         service::{ChosenService, LogEnd, ServiceAnswers, ServiceView},
         service_names::checks_of,
         services::states_on,
     },
 };
-use node_changes::description::{ServiceDescription, describe_service, logs_of_service};
+use node_changes::{
+    description::{ServiceDescription, describe_service, logs_of_service},
+    shortage::UseReport,
+};
 use protocol::{
     history::{Excerpt, Period},
     record::log_request::SignedLogRequest,
@@ -105,6 +110,37 @@ pub(crate) async fn view(
     let answers = answers(daemon, (chosen.peer, &chosen.row.name), period).await;
     let now = daemon.log_now();
     Ok(ServiceView::of(&daemon.agent(), &chosen, &answers, (period, now)))
+}
+
+pub(crate) async fn own_use(daemon: &Daemon) -> Result<Vec<UseReport>, String> {
+    let _turn = daemon.checks.discovery.description_turn.lock().await;
+    let mut all = Box::pin(daemon.host.changes.shortages.reports(&daemon.host.facts)).await?;
+    for row in all.iter_mut().flat_map(|it| &mut it.owners) {
+        row.owner = outgoing::redacted(daemon, &row.owner).into();
+    }
+    Ok(all)
+}
+
+/// `hearten status HOST`.
+pub(crate) async fn use_of(daemon: &Daemon, name: &str) -> Result<HostUseView, Failure> {
+    daemon.need_whole_ledger().await?;
+    let found =
+        find_peer(&daemon.agent(), name).map(|(peer, it)| (peer, it.info().name.to_string()));
+    let (peer, host) =
+        found.ok_or_else(|| Failure::not_found(format!("the mesh has no host \"{name}\"")))?;
+    if peer == daemon.me {
+        return Ok(HostUseView {
+            host,
+            resources: own_use(daemon).await.map_err(Failure::unavailable)?,
+        });
+    }
+    let request = PeerRequest::Use(UseRequest::default());
+    let PeerResponse::Use(found) =
+        peer_client::ask(daemon, peer, &request, 3 * ANSWER_WITHIN).await?
+    else {
+        return Err(peer_client::unexpected());
+    };
+    Ok(HostUseView { host, resources: found.resources })
 }
 
 /// It hides what evidence would hide, with the patterns of all runbooks.

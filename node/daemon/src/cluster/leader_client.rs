@@ -49,6 +49,7 @@ pub(crate) async fn to_leader(
         | PeerResponse::Describe(_)
         | PeerResponse::ReadLog(_)
         | PeerResponse::Socket(_)
+        | PeerResponse::Use(_)
         | PeerResponse::Saw(_)
         | PeerResponse::Joined(_)
         | PeerResponse::Epoch(_)

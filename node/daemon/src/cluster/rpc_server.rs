@@ -192,6 +192,10 @@ async fn answer(daemon: &Daemon, from: PeerId, ask: PeerRequest) -> Result<PeerR
             let found = Box::pin(service_pages::own_description(daemon, &request.service));
             Ok(PeerResponse::Describe(Box::new(found.await?)))
         }
+        PeerRequest::Use(_) => {
+            let resources = Box::pin(service_pages::own_use(daemon)).await?;
+            Ok(PeerResponse::Use(node_api::peer_fields::UseResponse { resources }))
+        }
         PeerRequest::ReadLog(request) => {
             let signed = request.signed.ok_or("the request for a log is not signed")?;
             let logs = Box::pin(service_pages::hand_out_log(daemon, from, &signed)).await;

@@ -40,6 +40,7 @@ pub(crate) async fn answer(
         HostRequest::Service { name, host, period } => {
             json(&Box::pin(service_pages::view(daemon, (&name, host.as_deref()), period)).await?)
         }
+        HostRequest::Use { host } => json(&Box::pin(service_pages::use_of(daemon, &host)).await?),
         HostRequest::OwnLog { service } => {
             let logs = Box::pin(service_pages::own_log(daemon, &service)).await;
             json(&logs.map_err(|why| Failure::new(Exit::Failed, why))?)

@@ -103,6 +103,8 @@ impl Daemon {
 
     pub(crate) fn disk_watcher(&self) -> DiskWatcher {
         DiskWatcher {
+            facts: self.host.facts.clone(),
+            shortages: Arc::clone(&self.host.changes.shortages),
             agent: self.agent.clone(),
             clock: self.clock.clone(),
             stop: self.shutdown.stop.clone(),

@@ -3,14 +3,13 @@
 use super::step_error::StepError;
 use crate::{changes::diagnoses, checks::check_runner, context::Daemon};
 use node_changes::{Explanation, leftovers::move_aside};
-use node_system::services::{largest::memory_hog, uptime};
+use node_system::services::uptime;
 use protocol::{
     agent::{WorkOrder, output::Variables},
     document::{Check, Probe, parse::standing_approval::StandingApproval},
-    record::Trigger,
     types::verdict::Verdict,
 };
-use protocol_watch::{Input, ServiceId, TargetKind};
+use protocol_watch::{Input, ServiceId, TargetKind, shortage::ReliefPlan};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -25,14 +24,18 @@ pub(super) async fn target(
     check: &Check,
 ) -> Result<(TargetKind, String), StepError> {
     let found = if let Probe::Memory(_) = check.probe {
-        let hog = memory_hog(&daemon.host.facts).await.map(|(name, _)| name);
+        let found =
+            Box::pin(daemon.host.changes.shortages.restart_for_memory(&daemon.host.facts)).await?;
         // Another service may have grown since the question.
-        let was_named = |name: &String| {
-            let agent = daemon.agent();
-            matches!(agent.incident_of_step(order.incident).map(|it| &it.trigger),
-                Some(Trigger::Check { summary, .. }) if summary.split(' ').any(|it| it == name))
+        let was_named = |name: &String| match diagnoses::told(daemon, order.incident)
+            .and_then(|it| it.relief)
+        {
+            Some(ReliefPlan::Restart { service, .. }) => service == *name,
+            Some(_) | None => {
+                daemon.agent().view().details(daemon.me, &check.name).restart_of == *name
+            }
         };
-        hog.filter(was_named).map(|name| (TargetKind::Unit, name))
+        found.filter(|it| was_named(&it.1)).map(|(kind, name, _)| (kind, name))
     } else {
         diagnoses::find_restart(daemon, &check.name).await?.map(|it| (it.kind, it.suspect.id.name))
     };

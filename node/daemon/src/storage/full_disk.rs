@@ -1,6 +1,6 @@
 //! Keeps the agent up while the disk with its data directory is full or read-only.
 //!
-//! The Raft store accepts nothing after a failed write, because the kernel may have dropped other
+//! The Raft store has some space set aside. After that, it accepts nothing once a write has failed, because the kernel may have dropped other
 //! data too. The host then works like one without a vote: it follows a voter, and runs checks and
 //! steps. When there is space again, the agent restarts itself to open the store.
 
@@ -11,8 +11,10 @@ use async_trait::async_trait;
 use consensus::Consensus;
 use node_agent::{clock::Clock, shared_agent::SharedAgent};
 use node_api::{Failure, Request, Service, server::Listener};
+use node_changes::{mount_of, shortages::Shortages};
 use node_disk::durable_file;
 use node_setup::data_dir::{self, DataDir};
+use node_system::{HostResult, facts::Facts};
 use protocol::types::{health_report::DISK_PROBLEM, text::printable};
 use rustix::fs::{FallocateFlags, fallocate, statvfs};
 use serde_json::Value;
@@ -27,7 +29,7 @@ use tokio_util::sync::CancellationToken;
 /// A disk with less free space counts as full. This is enough to open the store and fill the reserve.
 const FREE_BYTES_MIN: u64 = 8 << 20;
 
-/// Limits the sentence about the largest file, because each health report contains it.
+/// Limits the sentence about the owner that has grown, because each health report contains it.
 const FILLER_BYTES_MAX: usize = 200;
 
 /// How often the free space is measured.
@@ -42,6 +44,14 @@ pub(crate) struct DiskWatcher {
     pub(crate) raft: RaftView,
     pub(crate) problems: Problems,
     pub(crate) consensus: Consensus,
+    pub(crate) facts: Facts,
+    pub(crate) shortages: Arc<Shortages>,
+}
+
+impl DiskWatcher {
+    async fn grower(&self) -> HostResult<Option<String>> {
+        self.shortages.grower_on(&self.facts, &mount_of(&self.facts, &self.data).await?).await
+    }
 }
 
 /// The free space that the agent needs, including a new snapshot and a new replica of the ledger.
@@ -109,7 +119,10 @@ pub(crate) async fn watch(task: DiskWatcher) {
         // It is searched once for each time that the disk is full.
         filler = match filler {
             None if !has_space && !is_read_only => {
-                Some(node_changes::what_fills_disk(&task.data).await)
+                Some(Box::pin(task.grower()).await.unwrap_or_else(|why| {
+                    tracing::info!(%why, "the owner that fills the disk is not known");
+                    None
+                }))
             }
             known => known.filter(|_| !has_space),
         };

@@ -74,7 +74,6 @@ use node_system::{
     facts::shortage::{self, Shortage},
     process::bounded_output::beginning,
     secrets::{Mask, Secrets},
-    services::largest::memory_hog,
 };
 use protocol::{
     agent::Observation,
@@ -164,15 +163,7 @@ pub async fn run_with_details(
 async fn judge(check: &Check, environment: &Environment, tools: &Tools, mask: &Mask) -> Judged {
     let (facts, watched) = (&tools.facts, check.watched_service());
     if watched.is_none() && !bound_probe::is_bound(check) && !check.probe.is_learned() {
-        let mut judged = Judged::from(Box::pin(probe(check, environment, tools, mask)).await);
-        if matches!(check.probe, Probe::Memory(_))
-            && judged.run.verdict == Verdict::Fail
-            && let Ok(Some((name, mib))) = time::timeout(STATE_WITHIN, memory_hog(facts)).await
-        {
-            judged.run.summary += &format!("; {name} has {mib} MiB");
-            judged.details.restart_of = name;
-        }
-        return judged;
+        return Judged::from(Box::pin(probe(check, environment, tools, mask)).await);
     }
     let ask = |check: Check, environment: Environment| async move {
         Box::pin(probe(&check, &environment, tools, mask)).await

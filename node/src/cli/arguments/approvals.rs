@@ -21,7 +21,7 @@ pub(crate) struct ApproveOptions {
 /// The answer to the question of one incident.
 #[derive(Debug, Args)]
 pub(crate) struct ApprovalOptions {
-    #[arg(value_parser = parse_incident, required_unless_present_any = ["service", "list"])]
+    #[arg(value_parser = parse_incident, required_unless_present_any = ["service", "list", "cleanup", "leaks"])]
     pub(crate) id: Option<IncidentId>,
     /// Approve only if the waiting step has this name.
     #[arg(long, value_name = "NAME")]
@@ -37,7 +37,7 @@ pub(crate) struct ApprovalOptions {
 }
 
 impl ApprovalOptions {
-    /// Panics with `--service` or `--list`, which take the place of an incident.
+    /// Panics with the options that take the place of an incident.
     pub(crate) const fn incident(&self) -> IncidentId {
         self.id.expect("clap requires an incident")
     }
@@ -45,13 +45,19 @@ impl ApprovalOptions {
 
 #[derive(Debug, Default, Args)]
 pub(crate) struct StandingApprovalOptions {
-    /// Also approve this restart or undo for good. That changes the document of the host.
+    /// Also approve this restart, undo or cleanup for good. That changes the document of the host.
     #[arg(long, help_heading = STANDING_APPROVALS)]
     pub(crate) always: bool,
     /// In place of an incident: the service to approve a repair for in advance, or to withdraw.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["id", "change", "step"], help_heading = STANDING_APPROVALS)]
     pub(crate) service: Option<String>,
-    /// Its repair. Default: a restart, or both for --withdraw.
+    /// In place of an incident: the removal of logs and unused images from a full disk, on all hosts.
+    #[arg(long, conflicts_with_all = ["id", "change", "step", "service", "list"], help_heading = STANDING_APPROVALS)]
+    pub(crate) cleanup: bool,
+    /// In place of an incident: the restart of a service that is about to take all memory, on all hosts.
+    #[arg(long, conflicts_with_all = ["id", "change", "step", "service", "list"], help_heading = STANDING_APPROVALS)]
+    pub(crate) leaks: bool,
+    /// Its repair. Default: a restart, or all for --withdraw.
     #[arg(long, value_parser = ["restart", "undo"], requires = "service", help_heading = STANDING_APPROVALS)]
     pub(crate) repair: Option<String>,
     /// Its host. Default: this one.
@@ -63,8 +69,8 @@ pub(crate) struct StandingApprovalOptions {
     /// Still ask, and only go ahead if no one has answered for this long, such as 10m.
     #[arg(long, value_name = "DURATION", value_parser = parse_some_time, requires = "always", help_heading = STANDING_APPROVALS)]
     pub(crate) if_unanswered: Option<Duration>,
-    /// End the standing approvals of --service.
-    #[arg(long, requires = "service", conflicts_with = "always", help_heading = STANDING_APPROVALS)]
+    /// End the standing approvals of --service, --cleanup or --leaks.
+    #[arg(long, conflicts_with_all = ["always", "id", "list"], help_heading = STANDING_APPROVALS)]
     pub(crate) withdraw: bool,
     /// Change nothing until another author approves it with `hearten review`.
     #[arg(long, help_heading = STANDING_APPROVALS)]

@@ -16,7 +16,7 @@ pub(crate) struct StatusOptions {
     pub(crate) check: bool,
     #[command(flatten)]
     pub(crate) shown: Shown,
-    /// Show one service or site: its version, risks, dependencies and history.
+    /// Show one service or site: its version, risks, dependencies and history. For a host, show who has its disks and its memory.
     #[arg(conflicts_with_all = ["check", "wait"])]
     pub(crate) service: Option<String>,
     #[command(flatten, next_display_order = 0)]

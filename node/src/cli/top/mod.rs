@@ -234,9 +234,10 @@ impl Top<'_> {
                 (format!("Deny the step of {incident}?"), Action::Deny { incident, reason })
             }
             ('a', Some((id, place)))
-                if self.incidents[place].next.as_ref().is_some_and(|next| next.undoes) =>
+                if self.incidents[place].next.as_ref().is_some_and(|next| next.needs_change) =>
             {
-                let message = format!("see the difference first: `hearten incident explain {id}`");
+                let message =
+                    format!("see what it would do first: `hearten incident explain {id}`");
                 return Err(Failure::new(Exit::Conflict, message));
             }
             ('a', Some((_, place))) => {

@@ -16,6 +16,11 @@ pub fn kilobytes(meminfo: &str, key: &str) -> Option<u64> {
 
 /// The used memory in percent, and all memory in kilobytes.
 pub fn memory_use(facts: &Facts) -> HostResult<(u32, u64)> {
+    memory_kilobytes(facts).map(|[used, total]| (percent(used, total), total))
+}
+
+/// The used memory, and all of it.
+pub fn memory_kilobytes(facts: &Facts) -> HostResult<[u64; 2]> {
     let path = facts.places().proc.join("meminfo");
     let text = fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;
     let kilobytes = |key: &str| kilobytes(&text, key);
@@ -32,7 +37,7 @@ pub fn memory_use(facts: &Facts) -> HostResult<(u32, u64)> {
         }
     };
     let available = available.saturating_add(zfs_cache_kilobytes(facts, total).unwrap_or(0));
-    Ok((percent(total.saturating_sub(available), total), total))
+    Ok([total.saturating_sub(available), total])
 }
 
 /// The part of its cache that ZFS gives back when memory is needed. The kernel counts it as used.

@@ -8,6 +8,7 @@ use rustix::{
     io::Errno,
 };
 use std::{
+    collections::{BTreeMap, BTreeSet},
     ffi::OsString,
     fs, io,
     os::unix::{
@@ -102,8 +103,12 @@ pub fn mount_points(proc: &Path, is_wanted: impl Fn(&str) -> bool) -> io::Result
         let is_foreign = NOT_OWN
             .iter()
             .any(|folder| mount.point.parent().is_some_and(|parent| parent.starts_with(folder)));
+        // The root of a container only shows the disk below it, wherever its engine keeps it.
+        let is_overlay = ["overlay", "fuse.fuse-overlayfs"].contains(&mount.kind.as_str())
+            && mount.point != Path::new("/");
         let is_storage = !NO_STORAGE.contains(&mount.kind.as_str())
             && !is_foreign
+            && !is_overlay
             && mount.point != Path::new("/dev");
         let point = escaped(&mount.point);
         if is_storage && is_wanted(&point) && !devices.contains(&mount.device) {
@@ -116,6 +121,41 @@ pub fn mount_points(proc: &Path, is_wanted: impl Fn(&str) -> bool) -> io::Result
     Ok(points)
 }
 
+/// The folders that show one file system.
+#[derive(Debug, Clone)]
+pub struct Views {
+    /// Its mount points. Those of its inner folders come first.
+    pub own: Vec<PathBuf>,
+    /// Those of all file systems.
+    pub all: BTreeSet<PathBuf>,
+}
+
+impl Views {
+    /// Whether this path lies on it.
+    pub fn has(&self, path: &Path) -> bool {
+        path.ancestors()
+            .find(|it| self.all.contains(*it))
+            .is_some_and(|it| self.own.iter().any(|own| own == it))
+    }
+}
+
+/// For the file system with this mount point. This call blocks.
+pub fn views(proc: &Path, point: &Path) -> io::Result<Views> {
+    let (table, point) = (table(proc)?, meant(point));
+    // A later mount hides an earlier one.
+    let visible = BTreeMap::from_iter(table.iter().map(|it| (&it.point, it)));
+    let device = &visible.get(&point).ok_or(io::ErrorKind::NotFound)?.device;
+    let mut own = Vec::from_iter(visible.values().filter(|it| {
+        it.device == *device
+            && (it.point == point || !it.point.starts_with("/run"))
+            && it.point.is_dir()
+    }));
+    own.sort_by_key(|it| (std::cmp::Reverse(it.top.as_os_str().len()), it.point != point));
+    let mut tops = BTreeSet::new();
+    let own = own.into_iter().filter(|it| tops.insert(&it.top)).map(|it| it.point.clone());
+    Ok(Views { own: own.collect(), all: visible.into_keys().cloned().collect() })
+}
+
 /// The mount points below which a program may read its settings, parents first.
 pub fn points_with_files(proc: &Path) -> io::Result<Vec<PathBuf>> {
     let has_files = |it: &Mount| {
@@ -123,7 +163,7 @@ pub fn points_with_files(proc: &Path) -> io::Result<Vec<PathBuf>> {
         (!is_foreign && !NO_STORAGE.contains(&it.kind.as_str())) || it.point == Path::new("/run")
     };
     let all = table(proc)?.into_iter().filter(has_files).map(|it| it.point);
-    Ok(Vec::from_iter(std::collections::BTreeSet::from_iter(all)))
+    Ok(Vec::from_iter(BTreeSet::from_iter(all)))
 }
 
 /// The folder of the host that this process of a container has as its root.

@@ -132,7 +132,7 @@ fn installing_since(proc: &Path) -> Option<Duration> {
 }
 
 /// apt holds its lock from one run of dpkg to the next.
-pub(crate) fn is_any_running() -> bool {
+pub fn is_any_running() -> bool {
     ["lock", "lock-frontend"].iter().any(|name| lock_on(&Path::new(DPKG).join(name)).is_some())
         || PackageManager::of_this_host().is_some_and(PackageManager::is_running)
 }

@@ -7,7 +7,6 @@
 //! - `target` has the facts that the gate asks for, and `healing` those about processes. `progress` looks for signs of work,
 //!   and `calls` for the servers that a service connects to.
 //! - `threads` reads the system calls in which a server waits.
-//! - `largest` finds the service that has taken most of the memory.
 //! - `held_sockets` keeps the sockets of processes from one look to the next.
 //! - `loads` has the latest start and reload on the host.
 //! - `configuration` finds edits that a service has not loaded yet. `data_space` looks at the disk of a database.
@@ -22,7 +21,6 @@ pub(crate) mod data_space;
 pub mod databases;
 pub mod healing;
 mod held_sockets;
-pub mod largest;
 pub mod listeners;
 pub mod loads;
 pub mod members;

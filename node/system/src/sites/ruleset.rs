@@ -56,7 +56,8 @@ pub async fn ruleset() -> Option<String> {
     let ran =
         process::run(&command, &Environment::default(), options, &CancellationToken::new()).await;
     let rules = Some(ran.end.is_success().then_some(ran.output)?)
-        .filter(|it| it.len() < OUTPUT_BYTES_MAX / 2);
+        .filter(|it| it.len() < OUTPUT_BYTES_MAX / 2)
+        .map(|it| protocol_changes::lockout::without_blocks(&it));
     *KNOWN.lock() = Some((generation, rules.clone()));
     rules
 }

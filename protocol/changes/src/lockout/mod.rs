@@ -22,7 +22,9 @@ mod watch;
 
 pub use network::Network;
 pub use routing::{Address, Entry, EntryKind, Link, Routing};
-pub use tables::{Table, TableId, Tables, parse_iptables, parse_nftables};
+pub use tables::{
+    TABLE_OF_BLOCKS, Table, TableId, Tables, parse_iptables, parse_nftables, without_blocks,
+};
 pub use watch::{Contact, Contacts, Lockout, Look, Watch};
 
 pub use admins::DeviceKind;

@@ -66,10 +66,20 @@ impl Part {
     }
 }
 
+/// Our own table against floods. It is no change of a person, so no undo may name or touch it.
+pub const TABLE_OF_BLOCKS: &str = "inet hearten_floods";
+
+/// For the output of `nft list ruleset`.
+pub fn without_blocks(text: &str) -> String {
+    let parts = text.split_once(&format!("table {TABLE_OF_BLOCKS} {{"));
+    let rest = parts.and_then(|(before, own)| Some([before, own.split_once("\n}\n")?.1].concat()));
+    rest.unwrap_or_else(|| text.to_owned())
+}
+
 pub fn parse_nftables(text: &str) -> Tables {
     let mut all: Vec<(TableId, Table)> = Vec::new();
     // A long set or an inner chain goes on with a deeper indentation.
-    for line in text.replace("\n\t\t\t", "\0").replace("\n\t\t}", "\0}").lines() {
+    for line in without_blocks(text).replace("\n\t\t\t", "\0").replace("\n\t\t}", "\0}").lines() {
         let (depth, line) =
             (line.chars().take_while(|c| *c == '\t').count(), line.trim().replace('\0', "\n"));
         let opened = line.split_once(" {").map(|(title, _)| title.to_owned());

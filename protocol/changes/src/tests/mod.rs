@@ -244,7 +244,7 @@ impl Server {
     fn warns_of_password(&self) -> bool {
         let Findings { diagnosis, undo, needs_person, .. } = self.findings();
         let warns = diagnosis.findings.hint_text().contains("an old password, key or user in");
-        let is_for_a_chat = diagnosis.findings.remedy.is_some_and(|it| it.is_undo_without_risk());
+        let is_for_a_chat = diagnosis.findings.remedy.is_some_and(|it| it.is_offer_without_risk());
         assert!(!undo.is_empty() && (!warns || (needs_person && !is_for_a_chat)));
         warns
     }

@@ -8,7 +8,6 @@ use super::{
 use crate::{
     Host,
     schema::{Value, table},
-    spec::field::FromTable,
 };
 use protocol_types::id::{LABELS_MAX, Labels};
 
@@ -30,10 +29,7 @@ table! {
 }
 
 fn host(reader: &mut Reader<'_, '_>) -> Option<Host> {
-    let standing_approvals = reader
-        .each("approve_always", |_, one| StandingApproval::from_table(one))
-        .into_iter()
-        .collect::<Option<_>>();
+    let standing_approvals = StandingApproval::all_in(reader);
     Some(Host {
         name: reader.name("name")?,
         labels: labels(reader),

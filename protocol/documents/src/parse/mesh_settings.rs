@@ -3,6 +3,7 @@
 use super::{
     forms::{NAME, URL},
     reader::Reader,
+    standing_approval::{APPROVE_ALWAYS, StandingApproval},
 };
 use crate::{
     CheckIn, CheckInMethod, MeshSettings, SilencePolicy,
@@ -66,6 +67,8 @@ table! {
     budget_lifetime: Value::Duration { min: Duration::from_secs(10), max: DAY }, default = "15m";
     /// Recipes only start what has crashed, and only restart what is frozen. They ask before any other repair.
     ask_before_healing: Value::Boolean, since = 9, default = "false";
+    /// The repairs that need no further approval on any host.
+    approve_always: Value::Tables(&APPROVE_ALWAYS, 64), since = 10, example = "[{ service = \"*\", repair = \"cleanup\" }]";
     /// Sends no weekly letter.
     no_letter: Value::Boolean, since = 9, default = "false";
     /// Ignores the labels that hosts report about themselves. Only those in `[[host]]` documents count.
@@ -159,6 +162,7 @@ fn mesh(reader: &mut Reader<'_, '_>) -> Option<MeshSettings> {
         alerts_expire_after: reader.duration("alerts_expire_after")?,
         ask_before_healing: reader.boolean("ask_before_healing"),
         no_letter: reader.boolean("no_letter"),
+        standing_approvals: StandingApproval::all_in(reader)?,
     })
 }
 

@@ -43,6 +43,12 @@ impl Incident {
         !self.state.is_over() && asked.is_some_and(|step| step.is_undo())
     }
 
+    /// Whether a person is asked about an undo, a cleanup or a block.
+    pub fn asks_about_offer(&self) -> bool {
+        let asked = self.asked.and_then(|asked| self.step(asked.step));
+        !self.state.is_over() && asked.is_some_and(|step| step.names_offer())
+    }
+
     /// Whether it waits for an answer, or has run out of steps.
     pub fn needs_person(&self) -> bool {
         self.asked.is_some() || self.state == IncidentState::HandedOver

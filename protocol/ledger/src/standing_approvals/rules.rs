@@ -48,10 +48,16 @@ fn identity(approval: &StandingApproval) -> Identity {
     (approval.service.clone(), approval.repair, approval.change, approval.given.clone())
 }
 
-pub fn standing_approvals_of(ledger: &Ledger, peer: PeerId) -> &[StandingApproval] {
+/// Those of its own document come first, and then those of the mesh. Each host has its own budget for both.
+pub fn standing_approvals_of(
+    ledger: &Ledger,
+    peer: PeerId,
+) -> impl Iterator<Item = &StandingApproval> {
     let host = ledger.roster().member(peer).filter(|_| ledger.has(Feature::Healing));
     let spec = host.and_then(|it| ledger.documents().host(&it.info().name));
-    spec.map_or(&[], |it| &it.standing_approvals)
+    spec.into_iter()
+        .flat_map(|it| &it.standing_approvals)
+        .chain(&ledger.settings().standing_approvals)
 }
 
 fn uses<'a>(ledger: &'a Ledger, peer: PeerId, approval: &StandingApproval) -> Vec<&'a Use> {
@@ -96,10 +102,10 @@ pub fn covering_approval<'a>(
     claim: &RepairClaim,
     at: Timestamp,
 ) -> Option<&'a StandingApproval> {
-    let step = incident.next_step().filter(|it| repair_kind(it) == Some(claim.repair))?;
+    let step = incident.next_step().filter(|it| repair_kind(it) == Some(claim.repair.of_step()))?;
     let asked = incident.asked.filter(|it| it.step == incident.next_step_index);
     let (within, peer) = (step.approve.as_ref()?.within, incident.peer);
-    standing_approvals_of(ledger, peer).iter().filter(|it| it.covers(claim)).find(|approval| {
+    standing_approvals_of(ledger, peer).filter(|it| it.covers(claim)).find(|approval| {
         // An attempt that has not begun is assigned again.
         let is_begun = uses(ledger, peer, approval).iter().any(|it| is_of_next_step(it, incident));
         let is_due = approval.if_unanswered.is_none_or(|wait| {
@@ -130,7 +136,7 @@ pub(crate) fn record_use(
         return;
     }
     let new = Use { approval: identity(approval), incident: id, step, at, has_helped: false };
-    let current = Vec::from_iter(standing_approvals_of(ledger, peer).iter().map(identity));
+    let current = Vec::from_iter(standing_approvals_of(ledger, peer).map(identity));
     ledger.approval_uses.retain(|peer, _| ledger.roster.member(*peer).is_some());
     let own = ledger.approval_uses.entry(peer).or_default();
     own.retain(|it| {
@@ -158,6 +164,6 @@ pub(crate) fn record_end(ledger: &mut Ledger, id: IncidentId) {
 
 /// The standing approval that this incident has used, unless it was withdrawn since.
 pub fn used_approval<'a>(ledger: &'a Ledger, incident: &Incident) -> Option<&'a StandingApproval> {
-    let mut all = standing_approvals_of(ledger, incident.peer).iter();
+    let mut all = standing_approvals_of(ledger, incident.peer);
     all.find(|one| uses(ledger, incident.peer, one).iter().any(|it| it.incident == incident.id))
 }

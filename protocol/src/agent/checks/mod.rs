@@ -459,6 +459,7 @@ impl ScheduledCheck {
                 self.details.lacks_manager,
                 self.details.is_confirming,
             ),
+            (self.details.relief, self.details.has_time, self.details.is_flooded),
         ))
     }
 

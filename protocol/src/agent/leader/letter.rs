@@ -233,7 +233,7 @@ fn sparing_command(context: &AgentContext, incident: &Incident) -> Option<String
             name_of(context, incident)?
         ));
     };
-    let mut given = standing_approvals_of(&context.ledger, incident.peer).iter();
+    let mut given = standing_approvals_of(&context.ledger, incident.peer);
     given
         .all(|it| (&it.service, it.repair) != (&service, RepairKind::Restart))
         .then(|| format!("`hearten approve --always --service {service} --host {host}`"))

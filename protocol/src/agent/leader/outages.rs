@@ -16,6 +16,7 @@ use crate::{
     },
     record::Trigger,
     types::{
+        healing::Relief,
         id::{IncidentId, Name, PeerId},
         incident_state::IncidentState,
         refusal::Refusal,
@@ -50,6 +51,7 @@ enum Offer {
     /// The cause lies in another service.
     RestartOfUser,
     RestartOfCause,
+    /// Or the block of a flood. Both remove the cause.
     Undo,
     /// A step runs, or has just helped.
     Repair,
@@ -271,8 +273,10 @@ impl AgentContext {
         let (details, [has_repair, has_undo]) =
             (self.view.details(peer, check), self.remedies_of(peer, check));
         let loops = details.status == Some(ServiceStatus::Looping) && !details.is_given_up;
-        if has_undo && details.can_undo {
+        if (has_undo && details.can_undo) || details.relief == Some(Relief::Block) {
             Offer::Undo
+        } else if details.is_flooded {
+            Offer::Nothing
         } else if !details.restart_of.is_empty()
             && (has_repair || self.restarts_backend(peer, check))
         {

@@ -4,11 +4,12 @@
 
 use crate::{
     agent::context::AgentContext,
-    ledger::incident::{Incident, Notice, NotificationKind},
+    ledger::incident::{Fact, Incident, Notice, NotificationKind, Subject},
     record::Trigger,
     story::Cause,
     types::{
         id::{Name, PeerId},
+        refusal::Refusal,
         report::{CheckDetails, Server, SharedCause},
         service_status::ServiceStatus,
         silence::Silence,
@@ -42,6 +43,13 @@ impl AgentContext {
                 one.notices.iter().filter(|it| it.notifier == notice.notifier && it.news.is_call());
             calls.next().is_some_and(|first| first.number == notice.number)
         };
+        // Only its own question can offer the cleanup.
+        if self.is_about_disk(incident) && incident.asks_about_offer() {
+            return false;
+        }
+        if notice.news.is_call() && self.is_left_to_disk(incident, notice, at) {
+            return true;
+        }
         let CheckDetails { shared_cause: cause, server, can_undo, .. } = self.details_of(incident);
         // After a boot, the host has to find its change again. Until then, the question could not show it.
         let lacks_change = incident.asks_for_undo() && !can_undo;
@@ -62,6 +70,7 @@ impl AgentContext {
         };
         let leads = |other: &Incident| {
             is_missed_stop(other)
+                || self.is_disk_of(other, incident)
                 || (other.peer != incident.peer && self.details_of(other).server.is_none())
         };
         let is_about_to_call = |other: &Incident| {
@@ -73,6 +82,7 @@ impl AgentContext {
         let covers = |other: &Incident, earlier: &Notice| {
             earlier.notifier == notice.notifier
                 && is_first(other, earlier)
+                && (!self.is_disk_of(incident, other) || earlier.done.is_some())
                 && (leads(other) || (earlier.due_at, other.id) < (notice.due_at, incident.id))
                 && at.since(earlier.due_at) < COVERS_FOR
                 && earlier.done.as_ref().is_none_or(|(_, delivered, _)| delivered.may_be())
@@ -96,6 +106,32 @@ impl AgentContext {
         });
         same.into_iter().any(|other| {
             is_about_to_call(other) || other.notices.iter().any(|earlier| covers(other, earlier))
+        })
+    }
+
+    /// Whether these people know of its full disk. Once that has room, the service gets its time to start.
+    fn is_left_to_disk(&self, incident: &Incident, notice: &Notice, at: Timestamp) -> bool {
+        let is_known = |disk: &Incident| {
+            disk.notices.iter().any(|it| {
+                it.news.is_call()
+                    && it.notifier == notice.notifier
+                    && at.since(it.due_at) < COVERS_FOR
+                    && it.done.as_ref().is_none_or(|(_, delivered, _)| delivered.may_be())
+            }) && (disk.severity, &disk.owner) == (incident.severity, &incident.owner)
+        };
+        let has_waited = || {
+            incident
+                .timeline
+                .iter()
+                .any(|it| matches!(it.fact, Fact::Held(Refusal::LocalPolicy { .. })))
+        };
+        let checks = self.view.report(incident.peer).into_iter().flat_map(|it| it.checks.keys());
+        let mut latest = checks.filter_map(|check| {
+            self.ledger.incidents.latest_about(incident.peer, Subject::Check(check.clone()))
+        });
+        latest.any(|disk| match disk.closed_at {
+            None => self.is_disk_of(disk, incident) && is_known(disk),
+            Some(end) => at.since(end) < JUST_OPENED && self.is_about_disk(disk) && has_waited(),
         })
     }
 

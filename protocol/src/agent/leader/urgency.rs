@@ -64,6 +64,8 @@ impl AgentContext {
             self.ledger.check_for(peer, check).is_some_and(|it| matches!(it.probe, Probe::Site(_)));
         if is_site {
             details.has_only_side_errors || shows(|it| it.is_busy_alone)
+        } else if details.has_time {
+            true
         } else {
             !details.fails_visitors
                 && (shows(|it| it.is_busy_alone)

@@ -36,7 +36,11 @@ const TRIED_MAX: usize = 3;
 /// Only a runbook with nothing but built-in repairs can be that of a recipe.
 pub(super) fn step_name(incident: &Incident, step: &Step) -> StepName {
     let is_of_recipe = incident.plan.iter().flat_map(|it| &it.steps).all(Step::is_built_in_repair);
-    match step.repair().filter(|_| is_of_recipe).map(|it| it.action) {
+    let has_own_words = is_of_recipe || (step.names_offer() && !step.is_undo());
+    match step.repair().filter(|_| has_own_words).map(|it| it.action) {
+        Some(RepairAction::Cleanup) if step.approve.is_none() => StepName::Caches,
+        Some(RepairAction::Cleanup) => StepName::Cleanup,
+        Some(RepairAction::Block) => StepName::Block,
         Some(RepairAction::Start) => StepName::Start,
         Some(RepairAction::Restart) => StepName::Restart,
         Some(RepairAction::Undo) => StepName::Undo,
@@ -165,6 +169,7 @@ impl Narrator<'_> {
             Problem::Job { name, .. } => Some(Advice::Job(name.clone())),
             Problem::Host(HostCondition::Unreachable) => Some(Advice::Machine),
             Problem::Host(HostCondition::AgentDown) => Some(Advice::Agent),
+            _ if self.details().is_flooded => Some(Advice::Flood),
             _ if self.details().lacks_manager => Some(Advice::Manager(self.details().service)),
             _ if matches!(self.probe(), Some(Probe::Disk(_))) => Some(Advice::FreeSpace),
             Problem::Address(_) | Problem::Check { .. }
@@ -263,7 +268,7 @@ impl Narrator<'_> {
             let is_unasked = earlier.is_built_in_repair() && earlier.approve.is_none();
             cause::why_declined(attempt.report.as_ref()?).filter(|_| is_unasked)
         });
-        self.unless_said(why.filter(|_| !step.is_undo())?)
+        self.unless_said(why.filter(|_| !step.names_offer())?)
     }
 
     /// `None` if the reason of a step only repeats the result of the check.
@@ -277,9 +282,7 @@ impl Narrator<'_> {
     fn standing_approval_note(self) -> Option<StandingApprovalNote> {
         let (ledger, peer) = (&self.context.ledger, self.incident.peer);
         let claim = repair_claim(self.context, self.incident)?;
-        if let Some(approval) =
-            standing_approvals_of(ledger, peer).iter().find(|it| it.covers(&claim))
-        {
+        if let Some(approval) = standing_approvals_of(ledger, peer).find(|it| it.covers(&claim)) {
             let suspension = usage_of(ledger, peer, approval, self.at).1;
             let suspension =
                 suspension.map(|it| StandingApprovalNote::Suspended(self.on_clock(it)));

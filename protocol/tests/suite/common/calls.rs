@@ -5,7 +5,7 @@ use protocol::{
     agent::{Notification, Output},
     ledger::incident::NotificationKind,
     record::operator_command::Action,
-    story::{Cause, HostFindings, Remedy, UndoOffer},
+    story::{Cause, HostFindings, Offer, Remedy},
     types::{incident_state::IncidentState, verdict::Verdict},
 };
 
@@ -30,7 +30,7 @@ notify = "{notify}"
 /// Adds what a host would have found. With a digest in `change`, it offers to restore `/a`.
 pub(crate) fn explain(driver: &Driver, message: &mut Notification, cause: &str, change: &str) {
     let notifier = driver.ledger.documents().notifier(&message.notifier).expect("it was applied");
-    let offer = UndoOffer { action: "restore /a".to_owned(), ..UndoOffer::default() };
+    let offer = Offer { action: "restore /a".to_owned(), ..Offer::default() };
     let remedy = (!change.is_empty()).then_some(Remedy::Undo(offer));
     let findings = HostFindings { causes: vec![Cause::Text(cause.to_owned())], remedy };
     let edit = driver.ledger.undo_question(message.incident).map(|(_, edit)| edit);

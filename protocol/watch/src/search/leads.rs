@@ -2,7 +2,7 @@
 
 use super::Search;
 use protocol_changes::{
-    Kind, Mentions, Role, ServiceNow, Undo,
+    Kind, Role, ServiceNow, Undo,
     log_lines::{ports_in, server_in},
 };
 use protocol_types::report::Server;
@@ -14,8 +14,8 @@ pub struct Leads {
     /// The kernel may have killed one of them.
     pub lacks_memory: bool,
     pub lacks_space: bool,
-    /// The files that could not be written.
-    pub unwritten: Vec<String>,
+    /// A flood on these ports explains their failure: their own ones, and those of the proxies before them.
+    pub visited_ports: BTreeSet<u16>,
     /// The paths that they use. A full disk there explains their failure.
     pub paths: Vec<String>,
     /// The units whose ports another process may hold, deepest first.
@@ -34,8 +34,10 @@ impl Search<'_> {
         let quotes = || involved.iter().rev().filter_map(|one| one.quote.as_deref());
         let is_killed =
             |line: &String| ["oom", "OOM", "out of memory"].iter().any(|it| line.contains(it));
-        let without_space = lines().find(|it| it.contains("space left"));
         let known = involved.iter().filter_map(|one| self.services.get(&one.name));
+        let proxies = self.sites.iter().filter(|site| known.clone().any(|it| site.leads_to(it)));
+        let visited = proxies.filter_map(|it| self.services.get(&it.server)).chain(known.clone());
+        let all_run = involved.iter().all(|it| it.down_since.is_none());
         let wanted_ports = involved.iter().rev().filter_map(|one| {
             let service = self.services.get(&one.name).filter(|it| !it.is_container)?;
             let in_use = Vec::from_iter(one.lines.iter().filter(|line| line.contains("in use")));
@@ -53,12 +55,9 @@ impl Search<'_> {
         Leads {
             lacks_memory: lines().any(is_killed),
             lacks_space: lines().any(|it| it.contains("No space left")),
-            unwritten: without_space
-                .into_iter()
-                .flat_map(|line| Mentions::of(line).paths)
-                .map(|(path, _)| path)
-                .collect(),
+            visited_ports: visited.filter(|_| all_run).flat_map(|it| it.ports.clone()).collect(),
             paths: known
+                .clone()
                 .flat_map(|it| it.roots.iter().map(|root| &root.path).chain(&it.logs))
                 .cloned()
                 .collect(),

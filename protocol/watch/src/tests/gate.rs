@@ -322,3 +322,23 @@ fn no_path_acts_while_a_needed_fact_is_unknown_or_against_it() {
     // Each wish with both kinds of consent, and the two ways to continue.
     assert_eq!(paths.len(), 10, "{paths:?}");
 }
+
+#[test]
+fn restart_for_memory_asks_and_a_standing_approval_spares_data_and_changes() {
+    let with = |consent, change: fn(&mut Case)| {
+        outcome(Wish::FreeMemory, Serving, |case| {
+            case.consent = consent;
+            change(case);
+        })
+    };
+    assert_eq!(with(STANDING_APPROVAL, |_| ()), "Wish");
+    assert_eq!(with(Consent::Person, after_a_pull), "Wish");
+    let refused = [
+        with(Consent::None, |_| ()),
+        with(STANDING_APPROVAL, after_a_pull),
+        with(STANDING_APPROVAL, |it| it.history.is_database = true),
+        with(STANDING_APPROVAL, |it| it.evidence.start_risk = Fact::Known(Some("no port".into()))),
+        with(Consent::Person, |it| it.facts.phase = Phase::Ended(CRASH)),
+    ];
+    assert!(refused.iter().all(|it| it != "Wish"), "{refused:?}");
+}

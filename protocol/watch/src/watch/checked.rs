@@ -4,7 +4,7 @@ use super::Watch;
 use crate::{
     Act, Ask, CheckKind, CheckResult, Explanation, Finding, Inquiry, Output, Searched, Target,
     life::{CrashLoop, ServiceHistory},
-    repair::{ChangeEvidence, fit_repair, fit_restart},
+    repair::{ChangeEvidence, fit_relief, fit_repair, fit_restart},
     results::Cause,
 };
 use protocol_changes::{Basis, Failure};
@@ -165,7 +165,7 @@ impl Watch {
                 let was_unknown =
                     earlier.as_ref().map_or(was_slow, |it| it.found.basis == Basis::Nothing);
                 // An undo gets a separate question.
-                let is_news = was_unknown && found.basis > Basis::Nothing && found.undo.is_empty();
+                let is_news = was_unknown && found.basis > Basis::Nothing && !found.has_offer();
                 let incident = pending.as_ref().and_then(|it| it.mesh.incident).filter(|it| {
                     is_news
                         && self.told.explanation(*it).is_none_or(|it| it.basis == Basis::Nothing)
@@ -204,6 +204,8 @@ impl Watch {
             (details.edit, details.packages) = (found.edit, found.packages);
             details.leftover = found.leftover.unwrap_or_default();
             fit_restart(details, target, found.restart.as_ref(), lasted);
+            details.is_flooded = found.is_flooded;
+            fit_relief(details, target, found.relief.as_ref());
             let evidence = ChangeEvidence {
                 basis: found.basis,
                 has_differences: !found.diagnosis.differences.is_empty(),

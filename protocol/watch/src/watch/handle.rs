@@ -39,7 +39,7 @@ impl Watch {
                 self.launches = (self.launches.0.saturating_sub(1), Some(now.mono));
             }
             Input::Repaired { check } => self.repaired(&check, now),
-            Input::UndoDeclined { check, incident } => {
+            Input::OfferEnded { check, incident } => {
                 self.latest_of(&check, now).inquiry = None;
                 self.told.forget_offer(incident);
                 self.is_unsaved = true;

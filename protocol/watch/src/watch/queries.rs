@@ -51,6 +51,10 @@ impl Watch {
         self.services.is_empty() && self.told.is_empty()
     }
 
+    pub fn has_sites(&self) -> bool {
+        self.services.keys().any(|it| it.kind == ServiceKind::Site)
+    }
+
     pub fn history(&self, id: &ServiceId) -> ServiceHistory {
         self.services.get(id).map(|it| it.life.clone()).unwrap_or_default()
     }

@@ -10,7 +10,7 @@ use node_system::services::{Target, healing::Running, uptime};
 use protocol::{
     agent::{self, service_steps::may_heal},
     document::Probe,
-    types::healing::{RepairClaim, RepairKind},
+    types::healing::{Relief, RepairClaim, RepairKind},
 };
 use protocol_watch::{
     Act, Ask, Input, Output, ReasonToAsk, Step, Suspect,
@@ -100,6 +100,13 @@ impl Repair<'_> {
         }
     }
 
+    fn is_for_leak(&self, service: &str) -> bool {
+        check_of(self.daemon, self.order).is_ok_and(|(check, _)| {
+            let details = self.daemon.agent().view().details(self.daemon.me, &check.name);
+            details.relief == Some(Relief::Leak) && details.restart_of == service
+        })
+    }
+
     async fn step(
         &self,
         name: &str,
@@ -111,7 +118,7 @@ impl Repair<'_> {
         let down_for = if let Phase::Ended(end) = facts.phase { end.age } else { Duration::ZERO };
         let claim = RepairClaim {
             service: name.to_owned(),
-            repair: RepairKind::Restart,
+            repair: if self.is_for_leak(name) { RepairKind::Leak } else { RepairKind::Restart },
             edit: None,
             prevents_start: false,
         };

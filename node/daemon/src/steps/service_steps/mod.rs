@@ -8,7 +8,12 @@ mod targets;
 mod units;
 
 use super::{healing, step_error::StepError};
-use crate::{changes::undo, checks::check_runner, context::Daemon, steps::supervised_steps};
+use crate::{
+    changes::{shortages, undo},
+    checks::check_runner,
+    context::Daemon,
+    steps::supervised_steps,
+};
 use gate::Request;
 use node_actions::steps::supervisor::StepOrder;
 use node_changes::Explanation;
@@ -108,6 +113,12 @@ impl Repair<'_> {
         let repair::Repair { action, scope, heals } = command.checked().map_err(refusal)?;
         let wish = match action {
             RepairAction::Undo => return self.undo().await.map(Some),
+            RepairAction::Cleanup | RepairAction::Block => {
+                let (check, _) = check_of(self.daemon, self.order)?;
+                let approvals = self.standing_approvals.as_deref();
+                let work = shortages::relieve(self.daemon, (self.order, &check), action, approvals);
+                return self.in_time(Outcome::Unknown, work).await.map(Some);
+            }
             _ if scope == Scope::Program => Err(format!("{words:?} names no unit or container"))?,
             RepairAction::Start => Wish::Start,
             RepairAction::Restart => Wish::Restart,
@@ -133,7 +144,11 @@ impl Repair<'_> {
             },
         };
         let is_proxy = matches!(kind, TargetKind::StaleProxy | TargetKind::StaleProxyInContainer);
-        let wish = if is_proxy { Wish::Reload } else { wish };
+        let wish = match probe {
+            _ if is_proxy => Wish::Reload,
+            Ok(Probe::Memory(_)) if heals && scope == Scope::Found => Wish::FreeMemory,
+            Ok(_) | Err(_) => wish,
+        };
         let configuration = command.arguments.get(1..).unwrap_or_default();
         let judged = async {
             let mut target = self.examine((kind, name.as_deref()), wish, heals).await?;
@@ -143,6 +158,7 @@ impl Repair<'_> {
             Ok::<_, StepError>((name, target, permit))
         };
         let (name, target, permit) = self.in_time(Outcome::Refused, judged).await?;
+        let permit = permit.map(|it| if it == Wish::FreeMemory { Wish::Restart } else { it });
         let done = match permit {
             None => format!("continued {name}, which was suspended"),
             Some(Wish::Reload) => {

@@ -41,6 +41,7 @@ impl Repair<'_> {
         heals: bool,
     ) -> Result<Target, StepError> {
         match (kind, name) {
+            _ if wish == Wish::FreeMemory => confirm_failure(self.daemon, self.order).await?,
             (TargetKind::Unit, Some(name)) => return self.unit(name, wish, heals).await,
             (TargetKind::Container, Some(_)) if !heals || self.has_approval() => {
                 confirm_failure(self.daemon, self.order).await?;

@@ -184,8 +184,8 @@ fn actions(view: &View<'_>, incident: &Incident, story: &Story, change: Option<&
             @if !incident.state.is_over() {
                 h2.sr { "What you can do" }
                 @if let Some((request, step)) = incident.open_request().zip(incident.next_step()) {
-                    @if step.is_undo() && change.is_none() {
-                        p.soft { "Its host has not said what it would undo, so this step can't be approved now." }
+                    @if step.names_offer() && change.is_none() {
+                        p.soft { "Its host has not said what it would do, so this step can't be approved now." }
                     } @else {
                         @if let Some(form) = shared_approval(view, incident) { (form) }
                         (approval(view, incident, (request, step), story, change.unwrap_or_default()))
@@ -235,7 +235,7 @@ fn approval(
             @if protocol::agent::standing_approvals::repair_claim(view.agent.context(), incident).is_some() {
                 p.soft { "If you may sign documents, you can approve it for good: " code { (approve_command(&id, change)) " --always" } }
             }
-            @if !step.is_undo() { (describe_step(step)) }
+            @if !step.names_offer() { (describe_step(step)) }
         }
     }
 }

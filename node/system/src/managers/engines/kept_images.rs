@@ -30,14 +30,14 @@ struct Listed {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Info {
-    docker_root_dir: PathBuf,
+pub(super) struct Info {
+    pub(super) docker_root_dir: PathBuf,
     driver_status: Option<Vec<Vec<String>>>,
 }
 
 impl Info {
     /// Whether containerd stores the images, as it does by default since Docker 29.
-    fn has_containerd(&self) -> bool {
+    pub(super) fn has_containerd(&self) -> bool {
         self.driver_status
             .iter()
             .flatten()
@@ -54,13 +54,13 @@ impl Info {
 }
 
 /// This call blocks.
-fn folder_of_containerd() -> PathBuf {
+pub(super) fn folder_of_containerd() -> PathBuf {
     let text = std::fs::read_to_string("/etc/containerd/config.toml").unwrap_or_default();
     let settings = text.parse::<toml::Table>().unwrap_or_default();
     settings.get("root").and_then(|it| it.as_str()).unwrap_or("/var/lib/containerd").into()
 }
 
-fn is_ours(name: &str) -> bool {
+pub(super) fn is_ours(name: &str) -> bool {
     name.rsplit_once(':').is_some_and(|(_, tag)| tag.starts_with(TAG))
 }
 

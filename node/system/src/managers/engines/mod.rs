@@ -7,6 +7,7 @@
 //! - `docker` has the other requests of an undo.
 //! - `injected` has the secrets and settings that Compose has copied into a container.
 //! - `origin` remembers enough to judge a removal, and `kept_images` saves an earlier image from a prune.
+//! - `space` measures and removes images and the build cache.
 //! - `swarm` lists the services of Swarm.
 //! - `quadlets` finds out who has ended a container that systemd runs.
 
@@ -24,6 +25,7 @@ pub mod origin;
 mod podman_socket;
 pub mod quadlets;
 pub mod service;
+pub mod space;
 pub mod swarm;
 
 pub use client::{ids, known, must_rest, running};
