@@ -264,7 +264,7 @@ def one_service_takes_the_memory(scene, host):
     host.run(meminfo(200000))
     ends(scene, 1)
     host.run(f"touch /run/leak; sleep 3; {meminfo(5000)}")
-    command = question(scene, 1, "cart.service has 15. MiB", " for cart[?]")
+    command = question(scene, 1, "cart.service has 15. MiB", "Restart cart[?]", "loses what it holds in memory")
     scene.leaves_alone(cart, seconds=1)
     host.run(command)
     scene.repairs(cart)

@@ -42,6 +42,7 @@ from . import (
     rollouts,
     safe_undo,
     service_pages,
+    shortages,
     stops,
     trials,
     twins,
@@ -56,7 +57,7 @@ from .situation import Finding, Skipped
 TOPICS = [stops, databases, working, crashes, jobs, containers, outages, broken_servers, way_back, deploys, safe_undo, passwords, looking, mistaken_hosts,
           managers, idle_services, quiet_outages, pinned_hosts, lone_hosts, large_mesh, twins, other_tools, old_recipes, day,
           bad_changes, bad_packages, lockouts, rollouts, daily_use, pinned_guards, kept_data, one_outage, healing, whole_changes, risks,
-          service_pages, pinned_services, bad_day, trials]
+          service_pages, pinned_services, bad_day, trials, shortages]
 SITUATIONS = {one.name: one for topic in TOPICS for one in topic.situation}
 
 
