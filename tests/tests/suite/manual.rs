@@ -61,7 +61,7 @@ const OTHER_ENDS: [(&str, &str); 3] = [
 ];
 
 /// Their output in the manual needs real services and packages.
-const NOT_COMPARED: [&str; 2] = ["changes", "hold list"];
+const NOT_COMPARED: [&str; 3] = ["changes", "hold list", "status web-1"];
 
 /// A command with one of these words is safe to repeat until the mesh has caught up.
 const REPEATABLE: [&str; 9] =

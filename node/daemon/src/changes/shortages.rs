@@ -11,6 +11,7 @@ use protocol::{
         parse::standing_approval::StandingApproval,
         repair::{RepairAction, is_for_backend},
     },
+    ledger::incident::Subject,
     types::{
         healing::{RepairClaim, RepairKind},
         verdict::Verdict,
@@ -24,6 +25,8 @@ const CUT_AGAIN_EVERY: Duration = Duration::from_secs(5);
 const SAMPLE_EVERY: Duration = Duration::from_secs(20);
 /// A host with many connections waits so many times as long as a sample takes.
 const REST_FACTOR: u32 = 4_000;
+/// A build can take all memory for so long.
+const PEAK_LASTS: Duration = Duration::from_secs(35);
 /// While a flood goes on, a site must answer for so long.
 const SERVED_FOR: Duration = Duration::from_secs(120);
 
@@ -48,7 +51,11 @@ pub(crate) async fn look_ahead(
     } else if let Probe::Memory(memory) = &check.probe
         && has(is_for_backend)
     {
-        shortages.follow_memory(facts, memory.percent).await?
+        let leak = shortages.follow_memory(facts, memory.percent).await?;
+        if leak.is_none() {
+            wait_out_peak(daemon, check, judged);
+        }
+        leak
     } else if let Probe::Site(_) = check.probe {
         return hold_all_clear(daemon, check, judged).await;
     } else {
@@ -61,6 +68,24 @@ pub(crate) async fn look_ahead(
     // The trend has confirmed it already.
     (judged.run.verdict, judged.observation) = (Verdict::Fail, Some(Observation::Crash));
     Ok(())
+}
+
+/// This takes the place of `fail_after`, which would also delay the repair of a leak.
+fn wait_out_peak(daemon: &Daemon, check: &Check, judged: &mut Judged) {
+    let has_incident = {
+        let (agent, subject) = (daemon.agent(), Subject::Check(check.name.clone()));
+        agent
+            .ledger()
+            .incidents
+            .latest_about(daemon.me, subject)
+            .is_some_and(|it| !it.state.is_over())
+    };
+    let (mut peaks, now) = (daemon.checks.investigated.peaks.lock(), uptime());
+    if judged.run.verdict != Verdict::Fail || check.fail_after.is_some() || has_incident {
+        peaks.remove(&check.name);
+    } else if now < *peaks.entry(check.name.clone()).or_insert(now) + PEAK_LASTS {
+        judged.run.verdict = Verdict::Warn;
+    }
 }
 
 /// A flooded site answers now and then.

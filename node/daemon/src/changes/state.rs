@@ -16,6 +16,8 @@ pub(crate) struct Investigated {
     pub(super) incident_turn: tokio::sync::Mutex<()>,
     /// Held while a client on another host gets its answer.
     pub(super) client_turn: tokio::sync::Mutex<()>,
+    /// Since when each check of the memory is above its threshold.
+    pub(super) peaks: parking_lot::Mutex<BTreeMap<Name, std::time::Duration>>,
     /// When each site with a flood has last failed.
     pub(super) flooded: parking_lot::Mutex<BTreeMap<Name, std::time::Duration>>,
 }

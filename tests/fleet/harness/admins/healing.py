@@ -252,13 +252,15 @@ def lock_from_before_the_boot(scene, host):
 
 @situation(seconds=300)
 def one_service_takes_the_memory(scene, host):
-    """The memory is full, first of nothing special, and then of one service. Only then is a restart offered."""
+    """The memory has a short peak. It is then full, first of nothing special, and then of one service. Only then is a restart offered."""
     leak = "import os, time; [time.sleep(1) for _ in iter(lambda: os.path.exists('/run/leak'), True)]; os.remove('/run/leak'); kept = b'x' * (150 << 20); time.sleep(9999)"
     cart = application(host, "cart", f'exec python3 -c "{leak}"', "Restart=always")
     meminfo = "printf 'MemTotal: 250000 kB\\nMemAvailable: {} kB\\n' >/run/meminfo".format
     host.run(f"{meminfo(200000)}; mount --bind /run/meminfo /proc/meminfo")
     scene.protect()
-    host.run(f"hearten discover --apply; {meminfo(5000)}")
+    host.run(f"hearten discover --apply; {meminfo(5000)}; sleep 25; {meminfo(200000)}; sleep 25")
+    scene.has_been_quiet()
+    host.run(meminfo(5000))
     if not happens(lambda: scene.problems("No step is left")):
         raise Missed(str(scene.messages()))
     host.run(meminfo(200000))

@@ -137,6 +137,8 @@ def leak_with_a_standing_approval(scene: Scene, host: Host) -> str:
     scene.repairs(cart)
     if not happens(lambda: scene.messages("standing approval")):
         raise Missed(str(scene.messages()))
+    if "will take the rest" not in (story := host.run("hearten incident explain INC-1")):
+        raise Missed(f"it has waited until the memory was full: {story}")
     scene.has_been_quiet()
     return str(scene.messages())
 
